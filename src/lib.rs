@@ -49,7 +49,6 @@
 
 pub mod assignor;
 
-pub use streamkeeper_base::clock::Clock;
 pub use streamkeeper_base::config::{Config, NewTopic};
 pub use streamkeeper_coordinator as coordinator;
 pub use streamkeeper_coordinator::{Coordinator, CoordinatorError, ServerFailed, StartError};
@@ -58,6 +57,7 @@ pub use streamkeeper_embed::{
     Fault, FaultError, Faults, Fixture, FixtureError, GroupGoal, GroupMember, GroupOffset, GroupWait, NewApplication,
     NewSchema, Record, Server, ServerBuilder, WaitError,
 };
+pub use streamkeeper_platform::clock::Clock;
 pub use streamkeeper_protocol::message;
 pub use streamkeeper_runtime::{Loaded, OpenError};
 
@@ -89,11 +89,13 @@ pub mod config {
 /// [`apis`](protocol::apis) is the table of supported APIs, [`messages`](protocol::messages) has their requests and
 /// responses, and [`batch`](protocol::batch) reads and writes record batches.
 pub mod protocol {
+    #[doc(inline)]
+    pub use streamkeeper_batch as batch;
     // For this project's tests.
     #[doc(hidden)]
     pub use streamkeeper_protocol::errors;
     pub use streamkeeper_protocol::{
-        ApiKey, Exchange, Numbering, Request, Response, Segments, StrBytes, WireError, apis, batch, consumer, message,
+        ApiKey, Exchange, Numbering, Request, Response, Segments, StrBytes, WireError, apis, consumer, message,
         messages, topic_id, wire_uuid,
     };
 }

@@ -10,27 +10,25 @@ use streamkeeper::protocol::ApiKey;
 
 /// The layers inside the crates that have some. Cargo enforces those between the crates. A module may import only from lower
 /// layers. A path belongs to the longest entry that it starts with, so the state machines cannot import each other, and neither
-/// can the journal, the store and the log.
+/// can the journal and the store.
 const LAYERS: &[(&str, u8)] = &[
-    ("base::line_queue", 0),
-    ("base::platform", 0),
+    ("base::host", 0),
     ("base::types", 0),
-    ("base::clock", 1),
     ("base::memory", 1),
     ("base::stored", 1),
     ("base::config", 2),
+    ("cluster::access", 0),
+    ("cluster::partitions", 0),
+    ("cluster::registry", 0),
+    ("cluster::share_partitions", 0),
+    ("cluster::stored", 1),
     ("state", 0),
-    ("state::access", 1),
     ("state::coordinator", 1),
     ("state::metadata", 1),
-    ("state::partitions", 1),
-    ("state::registry", 1),
-    ("state::share_partitions", 1),
     ("state::transactions", 1),
     ("state::stored", 2),
     ("storage::disk", 0),
     ("storage::journal", 1),
-    ("storage::log", 1),
     ("storage::store", 1),
     ("testing::explorer", 0),
     ("testing::supervisor", 0),
@@ -56,12 +54,13 @@ const FORBIDDEN_IN_STATE: &[&str] = &[
 
 /// The modules without async code.
 const SYNC_MODULES: &[&str] = &[
-    "base::config",
-    "base::stored",
-    "base::types",
+    "base",
+    "batch",
+    "cluster",
+    "log",
+    "node::offline",
     "protocol",
     "runtime::metrics",
-    "runtime::offline",
     "schema",
     "security",
     "state",
@@ -210,8 +209,9 @@ fn imports_point_down() {
 
 #[test]
 fn state_machines_are_deterministic() {
+    let is_machine = |source: &Source| is_within(&source.module, "state") || is_within(&source.module, "cluster");
     let mut violations = Vec::new();
-    for source in sources().iter().filter(|source| is_within(&source.module, "state") && !source.is_test()) {
+    for source in sources().iter().filter(|source| is_machine(source) && !source.is_test()) {
         for (number, line) in source.code() {
             let found = FORBIDDEN_IN_STATE.iter().filter(|word| line.contains(*word));
             violations.extend(found.map(|word| format!("{}: `{word}`", at(source, number))));
@@ -251,7 +251,8 @@ fn replaceable_crates_are_used_in_one_module() {
 fn differences_between_systems_stay_in_the_platform_module() {
     let is_exempt = |source: &Source| {
         source.is_test()
-            || is_within(&source.module, "base::platform")
+            || is_within(&source.module, "platform")
+            || is_within(&source.module, "base::host")
             || OTHER_PLATFORM_MODULES.contains(&&*source.module)
     };
     let mut violations = Vec::new();
@@ -261,18 +262,17 @@ fn differences_between_systems_stay_in_the_platform_module() {
             violations.extend(found.map(|word| format!("{}: `{word}`", at(source, number))));
         }
     }
-    fail_if_any("code that depends on the operating system belongs in src/base/platform", &violations);
+    fail_if_any("code that depends on the operating system belongs in src/platform", &violations);
 }
 
 #[test]
 fn durable_files_are_accessed_through_the_disk_trait() {
     let is_checked = |source: &&Source| {
         // These do not write the files of a running broker's state.
-        let exempt =
-            ["runtime::recovery::read_only", "runtime::offline", "runtime::backup::access", "runtime::history"];
+        let exempt = ["node::recovery::read_only", "node::offline", "node::backup::access", "runtime::history"];
         let is_exempt = source.is_test() || exempt.iter().any(|module| is_within(&source.module, module));
         !is_exempt
-            && ["storage::journal", "storage::log", "runtime"].iter().any(|module| is_within(&source.module, module))
+            && ["storage::journal", "log", "node", "runtime"].iter().any(|module| is_within(&source.module, module))
     };
     let mut violations = Vec::new();
     for source in sources().iter().filter(is_checked) {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use streamkeeper_runtime::backup::listing::Listing;
+use streamkeeper_node::backup::listing::Listing;
 use streamkeeper_storage::disk::{is_out_of_space, sync_all};
 
 use super::directory::{BackupDir, FileWriter, UNSYNCED_FILES_MAX};

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::path::Path;
 
 use streamkeeper_base::types::TimestampMs;
-use streamkeeper_runtime::backup::listing::Listing;
+use streamkeeper_node::backup::listing::Listing;
 use tar::{Archive, EntryType, Header};
 
 use super::manifest::{FileKind, MARKER, MARKER_TEXT, Manifest, StoredFile, manifest_path};

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
-use streamkeeper_base::progress;
-use streamkeeper_base::stdout::print;
 use streamkeeper_base::types::printable::{format_offsets, printable};
+use streamkeeper_platform::progress;
+use streamkeeper_platform::stdout::print;
 
 use super::{BackupError, Loss, Manifest, Progress, rejected};
 

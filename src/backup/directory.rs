@@ -5,8 +5,6 @@ use std::fs::{File, TryLockError};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-
-use streamkeeper_base::platform;
 use streamkeeper_storage::disk::{
     Disk, DiskFile, FileLock, OpenMode, RealDisk, Stream, WRITEBACK_BYTES, private, shell_path, sync_all,
 };
@@ -283,8 +281,8 @@ fn write_marker(file: &mut File) -> io::Result<()> {
     if file.read_exact(&mut text).is_ok() && text == MARKER_TEXT.as_bytes() {
         return Ok(());
     }
-    platform::fs::write_all_at(file, MARKER_TEXT.as_bytes(), 0)?;
-    platform::fs::sync_as_supported(file)
+    streamkeeper_platform::fs::write_all_at(file, MARKER_TEXT.as_bytes(), 0)?;
+    streamkeeper_platform::fs::sync_as_supported(file)
 }
 
 /// Fails if another process holds the lock. Other errors are ignored, so that a file system without locks works.

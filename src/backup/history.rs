@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use streamkeeper_base::types::{TimestampMs, TopicId};
-use streamkeeper_runtime::backup::listing::Listing;
-use streamkeeper_storage::log::{SegmentFile, partition_of};
+use streamkeeper_log::{SegmentFile, partition_of};
+use streamkeeper_node::backup::listing::Listing;
 
 use super::directory::BackupDir;
 use super::manifest::{COPIES_DIR, FileKind, LOGS_DIR, Manifest, STATES_DIR, creator_of, manifest_path};

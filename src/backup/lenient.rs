@@ -4,8 +4,8 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use streamkeeper_base::platform::fs::is_unreadable;
 use streamkeeper_base::types::TimestampMs;
+use streamkeeper_platform::fs::is_unreadable;
 use streamkeeper_storage::disk::{DiskFile, OpenMode};
 
 use super::directory::BackupDir;

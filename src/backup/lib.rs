@@ -3,7 +3,7 @@
 //! `migrations/backups.md` specifies the format.
 //!
 //! A backup consists of the exported KV store, the segment files and a [`Manifest`], which lists the files with their
-//! checksums. The broker's side is `streamkeeper_runtime::backup`.
+//! checksums. The broker's side is `streamkeeper_node::backup`.
 //!
 //! # Invariants
 //!
@@ -54,9 +54,9 @@ pub use source::Source;
 pub use stored::StoredBackup;
 pub use verify::verify;
 
-use streamkeeper_runtime::OpenError;
+use streamkeeper_log::LogError;
+use streamkeeper_node::OpenError;
 use streamkeeper_storage::disk::hint;
-use streamkeeper_storage::log::LogError;
 use streamkeeper_storage::store::StoreError;
 
 /// An error taking, verifying or restoring a backup. The message tells the user what to do.
@@ -91,7 +91,7 @@ impl From<StoreError> for BackupError {
 
 impl From<LogError> for BackupError {
     fn from(error: LogError) -> Self {
-        Self::Open(error.into())
+        Self::Open(OpenError::other(error))
     }
 }
 

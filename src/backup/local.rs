@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
-use streamkeeper_runtime::backup::access::{FILE_NAME, LocalAccess};
+use streamkeeper_node::backup::access::{FILE_NAME, LocalAccess};
 use streamkeeper_storage::store::DataDir;
 
 use super::BackupError;

@@ -6,8 +6,8 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use streamkeeper_base::types::{TopicId, TopicPartition};
-use streamkeeper_runtime::backup::listing::{Listing, Origin};
-use streamkeeper_storage::log::{SegmentFile, partition_dir};
+use streamkeeper_log::{SegmentFile, partition_dir};
+use streamkeeper_node::backup::listing::{Listing, Origin};
 use streamkeeper_storage::store::migrate::is_readable;
 
 use super::BackupError;

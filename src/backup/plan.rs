@@ -7,8 +7,8 @@
 use std::collections::BTreeSet;
 
 use streamkeeper_base::types::CollectMap;
-use streamkeeper_runtime::backup::listing::Listing;
-use streamkeeper_storage::log::SegmentFile;
+use streamkeeper_log::SegmentFile;
+use streamkeeper_node::backup::listing::Listing;
 
 use super::manifest::{LOGS_DIR, Manifest, STATES_DIR, StoredFile};
 use super::source::{Source, Transfer};

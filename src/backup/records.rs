@@ -5,11 +5,11 @@ use std::io::{BufReader, Read};
 use std::ops::Range;
 
 use streamkeeper_base::types::{Offset, TopicPartition};
+use streamkeeper_batch::{BatchError, BatchHeader, Compression, RecordIter, TimestampType, records};
 use streamkeeper_client::records::{BATCH_BYTES_MAX, Record};
-use streamkeeper_protocol::batch::{BatchError, BatchHeader, Compression, RecordIter, TimestampType, records};
-use streamkeeper_runtime::{BackupContents, StoredPartition, StoredTopic};
+use streamkeeper_log::{IntactBatch, IntactBatches};
+use streamkeeper_node::{BackupContents, StoredPartition, StoredTopic};
 use streamkeeper_storage::disk::shell_path;
-use streamkeeper_storage::log::{IntactBatch, IntactBatches};
 use streamkeeper_storage::store::exported_entries;
 
 use super::directory::BackupDir;

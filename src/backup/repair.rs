@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use streamkeeper_runtime::offline::{OfflineError, Repair, RepairSource};
-use streamkeeper_storage::log::BackupSegment;
+use streamkeeper_log::BackupSegment;
+use streamkeeper_node::offline::{OfflineError, Repair, RepairSource};
 
 use super::console::ProgressBar;
 use super::directory::BackupDir;

@@ -11,9 +11,9 @@ use std::path::{Path, PathBuf};
 use streamkeeper_base::config::Config;
 use streamkeeper_base::stored::Key;
 use streamkeeper_base::types::ClusterId;
-use streamkeeper_runtime::{BackupContents, finish_restore};
+use streamkeeper_log::partition_dir;
+use streamkeeper_node::{BackupContents, finish_restore};
 use streamkeeper_storage::disk::{Disk, RealDisk, Stream, private, shell_path, sync_all};
-use streamkeeper_storage::log::partition_dir;
 use streamkeeper_storage::store::{
     DataDir, SledStore, StoreBuilder, exported_entries, initial_options, kept_retention, last_backup, retention_hold,
 };

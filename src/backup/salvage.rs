@@ -4,10 +4,8 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
-
-use streamkeeper_base::platform;
 use streamkeeper_base::types::{Offset, TopicName};
-use streamkeeper_runtime::BackupContents;
+use streamkeeper_node::BackupContents;
 use streamkeeper_storage::disk::{Disk, RealDisk};
 
 use super::BackupError;
@@ -34,7 +32,7 @@ pub(super) fn salvage(
         let Some((topic, summary)) = contents.salvage(&disk, logs_dir, partition)? else { continue };
         // The quarantined copies are not needed, because the backup still has the corrupt files.
         if let Some(quarantine) = summary.quarantine_dir.as_deref().and_then(Path::parent) {
-            platform::fs::remove_dir_all(quarantine).map_err(BackupError::io("remove", quarantine))?;
+            streamkeeper_platform::fs::remove_dir_all(quarantine).map_err(BackupError::io("remove", quarantine))?;
         }
         if !summary.lost.is_empty() {
             losses.push(Loss { topic, partition: partition.partition, offsets: summary.lost });

@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use streamkeeper_base::types::{IS_CHECKED_BUILD, Offset};
-use streamkeeper_runtime::backup::listing::{CHECKSUM_BYTES_MAX, Listing, READ_BYTES_MAX, pieces};
-use streamkeeper_storage::log::{BatchChecker, SegmentFile};
+use streamkeeper_log::{BatchChecker, SegmentFile};
+use streamkeeper_node::backup::listing::{CHECKSUM_BYTES_MAX, Listing, READ_BYTES_MAX, pieces};
 
 use super::manifest::{FileKind, Manifest, StoredFile};
 use super::{BackupError, Progress};

@@ -14,8 +14,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use streamkeeper_base::memory::{Budget, Flow, Lane, Purpose, Reservation};
 use streamkeeper_base::types::IS_CHECKED_BUILD;
+use streamkeeper_platform::budget::{Budget, Flow, Lane, Purpose, Reservation};
 use streamkeeper_protocol::ApiKey;
 use streamkeeper_protocol::apis::Payload;
 use tokio::time::Instant;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use std::{fmt, thread};
 
 use parking_lot::{Condvar, Mutex};
-use streamkeeper_base::memory::{Budget, Purpose};
+use streamkeeper_platform::budget::{Budget, Purpose};
 use tokio::sync::{Semaphore, oneshot};
 
 /// The maximum number of concurrent file reads.

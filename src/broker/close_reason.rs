@@ -1,6 +1,6 @@
 //! The reasons for which a connection closes, during authentication or after it.
 
-use streamkeeper_base::platform::net::is_closed_by_peer;
+use streamkeeper_platform::net::is_closed_by_peer;
 use streamkeeper_protocol::{ApiKey, WireError};
 
 use super::frames::FrameError;

@@ -4,11 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use streamkeeper_base::types::{Authorizer, Principal, TimestampMs};
+use streamkeeper_node::history::Requester;
+use streamkeeper_node::{Handle, next_connection_id};
 use streamkeeper_protocol::StrBytes;
 use streamkeeper_protocol::messages::{FetchRequest, MetadataRequest, MetadataResponse};
-use streamkeeper_runtime::Handle;
-use streamkeeper_runtime::close_notice::next_connection_id;
-use streamkeeper_runtime::history::Requester;
 use streamkeeper_state::{ConnectionId, ReplyTo, RequestContext};
 use tokio_util::sync::CancellationToken;
 

@@ -5,7 +5,7 @@
 //! state that it queries ([`state_cost`](super::state_cost)).
 //!
 //! The cost of validating a compressed batch cannot be predicted, so Produce measures it
-//! ([`Effort`](streamkeeper_protocol::batch::Effort)).
+//! ([`Effort`](streamkeeper_batch::Effort)).
 
 use streamkeeper_protocol::{ApiKey, Response};
 

@@ -1,14 +1,13 @@
 //! Routes each API to its handler. Kafka's counterpart is `KafkaApis.handle`.
 
 use streamkeeper_base::types::{ErrorCode, GroupId};
+use streamkeeper_cluster::access::{self, Input as Access};
+use streamkeeper_node::work::{Outcome, Work};
+use streamkeeper_node::{CloseNotice, ClusterInput, Input, Slot, Unavailable};
 use streamkeeper_protocol::apis::Payload;
 use streamkeeper_protocol::errors::{error_response, set_error_message};
 use streamkeeper_protocol::messages::{JoinGroupRequest, JoinGroupResponse};
 use streamkeeper_protocol::{ApiKey, Exchange, Request, Response, message};
-use streamkeeper_runtime::close_notice::CloseNotice;
-use streamkeeper_runtime::work::{Outcome, Work};
-use streamkeeper_runtime::{Input, Slot, Unavailable};
-use streamkeeper_state::access::{self, Input as Access};
 use streamkeeper_state::coordinator::{DescribeRequest, Input as Coordinator};
 use streamkeeper_state::metadata::{Input as Metadata, list_partition_reassignments};
 use streamkeeper_state::transactions::Input as Transactions;
@@ -46,7 +45,7 @@ pub(super) const fn is_parked(api: ApiKey) -> bool {
 /// - `unsupported` APIs are advertised only because clients infer the Kafka version from the API list.
 macro_rules! routes {
     (
-        submitted { $($machine:ident: $($api:ident),+;)+ }
+        submitted { $($machine:ident as $input:path: $($api:ident),+;)+ }
         checked { $($checked:ident => $submit:expr;)+ }
         direct { $($direct:ident => $start:expr;)+ }
         unsupported { $($($unsupported:ident),+ => $reason:literal;)+ }
@@ -73,7 +72,7 @@ macro_rules! routes {
         pub(super) fn submit(context: &Context, request: Request, slot: Slot) -> Work {
             authorize(context, request, |request| match request {
                 $($(Request::$api(request) => {
-                    Work::Submitted(slot.submit(|to| Input::$machine($machine::$api(context.wrap(to, *request)))))
+                    Work::Submitted(slot.submit(|to| $input($machine::$api(context.wrap(to, *request)))))
                 })+)+
                 $(Request::$checked(request) => checked(context, *request, slot, $submit),)+
                 _ => Work::Done(Outcome::Close("this request needs no slot")),
@@ -150,14 +149,18 @@ fn checked<R: Exchange<Response: Into<Response> + 'static>>(
     submit(context, request, slot).erase()
 }
 
+fn access_input(input: Access) -> Input {
+    ClusterInput::Access(input).into()
+}
+
 routes! {
     submitted {
-        Coordinator: OffsetFetch, OffsetDelete, ListGroups, DeleteGroups, Heartbeat, LeaveGroup,
+        Coordinator as Input::Coordinator: OffsetFetch, OffsetDelete, ListGroups, DeleteGroups, Heartbeat, LeaveGroup,
             ConsumerGroupHeartbeat, StreamsGroupTopologyDescriptionUpdate, DraftStreamsGroupHeartbeat,
             StreamsGroupInitialize, ShareGroupHeartbeat, AlterShareGroupOffsets, DeleteShareGroupOffsets;
-        Access: CreateAcls, DeleteAcls, AlterClientQuotas;
-        Metadata: CreateTopics, DeleteTopics, CreatePartitions;
-        Transactions: InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, DescribeTransactions;
+        Access as access_input: CreateAcls, DeleteAcls, AlterClientQuotas;
+        Metadata as Input::Metadata: CreateTopics, DeleteTopics, CreatePartitions;
+        Transactions as Input::Transactions: InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, DescribeTransactions;
     }
     checked {
         OffsetCommit => offset_commit::submit;
@@ -182,7 +185,7 @@ routes! {
         ShareFetch => |context, request, slot| share::fetch(context, &request, slot);
         ShareAcknowledge => |context, request, slot| share::acknowledge(context, &request, slot);
         DescribeShareGroupOffsets => |context, request, slot| {
-            Work::Submitted(slot.submit(|to| Input::DescribeShareGroupOffsets(context.wrap(to, request))))
+            Work::Submitted(slot.submit(|to| Input::Extension(ClusterInput::DescribeShareGroupOffsets(context.wrap(to, request)))))
         };
         ListTransactions => list_transactions::submit;
         WriteTxnMarkers => transactions::write_markers;

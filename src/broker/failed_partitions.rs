@@ -1,8 +1,8 @@
 //! Counts the partitions that failed in a Produce or Fetch response, for the metrics of their topics.
 
 use streamkeeper_base::types::{TopicId, TopicPartition};
+use streamkeeper_node::Handle;
 use streamkeeper_protocol::{Response, topic_id};
-use streamkeeper_runtime::Handle;
 
 /// Only partitions that exist are counted, so a client cannot create series. This looks up logs under a lock, so call
 /// it only for a response that has an error.

@@ -7,8 +7,8 @@
 
 use std::time::Duration;
 
-use streamkeeper_base::memory::{Purpose, Reservation};
 use streamkeeper_base::types::TimestampMs;
+use streamkeeper_platform::budget::{Purpose, Reservation};
 
 use super::context::Context;
 

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::task::{self, Poll};
 
 use futures_util::future::BoxFuture;
-use streamkeeper_base::platform::net::ListenSocket;
+use streamkeeper_node::work::{Outcome, Work};
+use streamkeeper_platform::net::ListenSocket;
 use streamkeeper_protocol::{ApiKey, Request, WireError};
-use streamkeeper_runtime::work::{Outcome, Work};
 use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
 

@@ -3,7 +3,7 @@
 //!
 //! A connection reads frames, passes each request to its handler ([`dispatch`]) and writes the responses in request
 //! order. Requests that change state, or that query groups, offsets or transactions, go to the runtime
-//! ([`streamkeeper_runtime`]), which replies once the result is durable. Records and metadata are read directly from the logs
+//! ([`streamkeeper_node`]), which replies once the result is durable. Records and metadata are read directly from the logs
 //! and the metadata image. A step that takes long ([`cost`]) runs on a blocking thread ([`offload`]).
 //!
 //! # Invariants
@@ -55,9 +55,9 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use streamkeeper_base::config::AuthorizerConfig;
+use streamkeeper_node::Handle;
+use streamkeeper_node::metrics::Metrics;
 use streamkeeper_protocol::{Numbering, StrBytes};
-use streamkeeper_runtime::Handle;
-use streamkeeper_runtime::metrics::Metrics;
 use tokio_util::sync::CancellationToken;
 
 use authentication::AuthState;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use streamkeeper_client::Admin;
-use streamkeeper_runtime::metrics::Metrics;
-use streamkeeper_runtime::{Handle, Loaded, Status};
+use streamkeeper_node::metrics::Metrics;
+use streamkeeper_node::{Handle, Loaded, Status};
 
 use super::spool::Spool;
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use streamkeeper_base::config::{Config, IP_OVERRIDES, parse_ip_overrides};
 use streamkeeper_base::memory::Share;
-use streamkeeper_runtime::Handle;
+use streamkeeper_node::Handle;
 use streamkeeper_storage::disk::DescriptorBudget;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};

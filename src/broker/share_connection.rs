@@ -3,9 +3,9 @@
 
 use std::sync::OnceLock;
 
-use streamkeeper_runtime::close_notice::CloseNotice;
-use streamkeeper_runtime::{Handle, Input};
-use streamkeeper_state::{ConnectionId, share_partitions};
+use streamkeeper_cluster::share_partitions;
+use streamkeeper_node::{CloseNotice, ClusterInput, Handle, Input};
+use streamkeeper_state::ConnectionId;
 use tokio_util::sync::CancellationToken;
 
 /// A connection's share session state, dropped when the connection closes. Empty until the connection first uses a
@@ -16,7 +16,7 @@ pub(super) struct ShareConnection(OnceLock<CloseNotice>);
 impl ShareConnection {
     /// Has the runtime notified when the connection closes, and returns `id`.
     pub(super) fn watch(&self, id: ConnectionId, handle: &Handle, stop: &CancellationToken) -> ConnectionId {
-        let input = move || Input::SharePartitions(share_partitions::Input::Disconnected(id));
+        let input = move || Input::Extension(ClusterInput::SharePartitions(share_partitions::Input::Disconnected(id)));
         self.0.get_or_init(|| CloseNotice::new(handle, stop, input));
         id
     }

@@ -12,9 +12,9 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
-use streamkeeper_runtime::blocking::run_blocking;
-use streamkeeper_runtime::metrics::Metrics;
-use streamkeeper_runtime::{DiskMonitor, Handle};
+use streamkeeper_node::blocking::run_blocking;
+use streamkeeper_node::metrics::Metrics;
+use streamkeeper_node::{DiskMonitor, Handle};
 use tokio::sync::watch;
 
 use super::limits::{self, ConnectionCounts};

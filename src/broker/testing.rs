@@ -6,22 +6,22 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use streamkeeper_base::clock::Clock;
 use streamkeeper_base::config::Config;
-use streamkeeper_base::memory::{Pool, Purpose};
 use streamkeeper_base::types::{
     CollectMap, Lsn, MetadataImage, Offset, TimestampMs, TopicId, TopicImage, TopicPartition,
 };
+use streamkeeper_batch::{BatchBuilder, NewRecord};
 use streamkeeper_client::Client;
-use streamkeeper_protocol::batch::{BatchBuilder, NewRecord};
+use streamkeeper_log::{DirStatus, LogOptions, LogWriter, SegmentSettings};
+use streamkeeper_node::metrics::Metrics;
+use streamkeeper_node::mock::{self, Inbox};
+use streamkeeper_node::work::{Outcome, Work};
+use streamkeeper_node::{DiskMonitor, Handle, Input, Reply};
+use streamkeeper_platform::budget::{Pool, Purpose};
+use streamkeeper_platform::clock::Clock;
 use streamkeeper_protocol::{Request, Response};
-use streamkeeper_runtime::metrics::Metrics;
-use streamkeeper_runtime::mock::{self, Inbox};
-use streamkeeper_runtime::work::{Outcome, Work};
-use streamkeeper_runtime::{DiskMonitor, Handle, Input, Reply};
 use streamkeeper_storage::disk::RealDisk;
 use streamkeeper_storage::disk::sim::SimDisk;
-use streamkeeper_storage::log::{DirStatus, LogOptions, LogWriter, SegmentSettings};
 use tokio::io::DuplexStream;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -111,7 +111,7 @@ impl Fixture {
         Self::with(Setup::default())
     }
 
-    pub(crate) fn handle(&self) -> streamkeeper_runtime::Handle {
+    pub(crate) fn handle(&self) -> streamkeeper_node::Handle {
         self.shared.handle.clone()
     }
 
@@ -259,7 +259,7 @@ impl Fixture {
             handle: self.handle(),
             metrics: self.metrics(),
             spool: self.spool(),
-            loaded: streamkeeper_runtime::Loaded::default(),
+            loaded: streamkeeper_node::Loaded::default(),
             ready_after: std::time::Duration::ZERO,
             data_dir: std::path::PathBuf::new(),
             bootstrap: Arc::default(),
@@ -278,7 +278,7 @@ impl Fixture {
             may_be_slow: false,
             window_bytes: usize::MAX,
             client_id: "test".into(),
-            connection: streamkeeper_runtime::close_notice::next_connection_id(),
+            connection: streamkeeper_node::next_connection_id(),
             commit_habits: super::handlers::offset_commit::CommitHabits::default(),
             used_for: crate::connection_use::ConnectionUse::default(),
             share_connection: Arc::default(),

@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use streamkeeper_base::types::ErrorCode;
+use streamkeeper_node::Unavailable;
+use streamkeeper_node::work::Outcome;
 use streamkeeper_protocol::apis::Outage;
 use streamkeeper_protocol::errors::{error_response, set_error_message};
 use streamkeeper_protocol::{ApiKey, Request, Response, WireError};
-use streamkeeper_runtime::Unavailable;
-use streamkeeper_runtime::work::Outcome;
 
 /// The outcome of a request that the runtime could not handle. Decodes the body again, because the error response
 /// repeats the request's topic and group names.

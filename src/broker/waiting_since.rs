@@ -1,7 +1,7 @@
 //! A connection's place in the queue for [fetch memory](super::fetch_memory).
 
 use parking_lot::Mutex;
-use streamkeeper_base::memory::{Lane, Pool, VirtualTime};
+use streamkeeper_platform::budget::{Lane, Pool, VirtualTime};
 
 /// For each lane: when a connection's fetches began to wait in it, and the most bytes that one of them has waited for.
 #[derive(Debug, Default)]

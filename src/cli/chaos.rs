@@ -6,9 +6,9 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use streamkeeper_base::signals::StopSignals;
-use streamkeeper_base::stdout::print;
 use streamkeeper_base::types::printable::printable;
+use streamkeeper_platform::stdout::print;
+use streamkeeper_platform::stop_signals::StopSignals;
 use streamkeeper_testing::explorer::{
     self, Acceptance, ChaosError, NO_VERDICT, Options, Replay, Report, ReportDirectory, Scope, Shard, notice,
 };

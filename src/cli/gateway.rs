@@ -1,19 +1,14 @@
 //! `streamkeeper gateway`: runs a proxy that coordinates streams groups in front of another Kafka cluster.
 
+use clap::Args;
+use serde_json::json;
 use std::collections::BTreeSet;
 use std::error::Error;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, Once};
 use std::time::Duration;
-
-use clap::Args;
-use serde_json::json;
-use streamkeeper_base::clock::Clock;
 use streamkeeper_base::config::{Address, Config, Setting, parse_address};
-use streamkeeper_base::platform;
-use streamkeeper_base::platform::system::raise_open_file_limit;
-use streamkeeper_base::signals::StopSignals;
 use streamkeeper_base::types::{CollectMap, random_seed};
 use streamkeeper_broker::ServerState;
 use streamkeeper_client::Security;
@@ -22,6 +17,9 @@ use streamkeeper_console::ui::WebUi;
 use streamkeeper_gateway::{self, Options, Role, SystemHost, watchdog};
 use streamkeeper_http::HttpAuth;
 use streamkeeper_http::access::{AccessRule, Deployment};
+use streamkeeper_platform::clock::Clock;
+use streamkeeper_platform::stop_signals::StopSignals;
+use streamkeeper_platform::system::raise_open_file_limit;
 use streamkeeper_state::coordinator::Assignors;
 use tokio::process::Command;
 use tokio::sync::watch;
@@ -197,7 +195,7 @@ async fn serve(arguments: GatewayArguments, config: Config) -> Result<(), Box<dy
     let system_host = Arc::new(if arguments.tls { SystemHost::with_tls(&config)? } else { SystemHost::default() });
     let advertised_host = match arguments.advertised_host {
         Some(host) => host,
-        None if arguments.listen.is_everywhere() => platform::process::host_name(),
+        None if arguments.listen.is_everywhere() => streamkeeper_base::host::host_name(),
         None => arguments.listen.host.clone(),
     };
     let is_secured = has_upstream_credentials || system_host.requires_certificate();
@@ -284,7 +282,7 @@ async fn serve_http(
     stop: &CancellationToken,
 ) -> Result<SocketAddr, Box<dyn Error>> {
     let host = if address.host.is_empty() { "0.0.0.0" } else { &address.host };
-    let listener = platform::net::listen(host, address.port).await;
+    let listener = streamkeeper_platform::net::listen(host, address.port).await;
     let listener = listener
         .map_err(|error| format!("cannot listen on {address} for HTTP: {error}; choose another address with --http"))?;
     let bound = listener.local_addr()?;

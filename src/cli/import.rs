@@ -9,7 +9,7 @@ use clap::Args;
 use streamkeeper_backup::console::format_bytes;
 use streamkeeper_backup::import::{Copied, Imported, import};
 use streamkeeper_base::types::printable::{pluralize, printable, printable_json};
-use streamkeeper_runtime::offline::OwnerKeeper;
+use streamkeeper_node::offline::OwnerKeeper;
 
 use crate::backup::kept_setting;
 use crate::offline::broker_config;

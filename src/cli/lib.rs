@@ -36,9 +36,9 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use streamkeeper_base::config::{Setting, environment_settings};
-use streamkeeper_base::line_queue::STDERR;
-use streamkeeper_base::stdout::print;
 use streamkeeper_base::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable, printable_lines};
+use streamkeeper_platform::line_queue::STDERR;
+use streamkeeper_platform::stdout::print;
 use streamkeeper_tools as tools;
 
 use self::help::{completions, man};
@@ -108,7 +108,7 @@ enum Command {
 /// Runs the CLI. When invoked under the name of one of Kafka's tools, the binary acts as that tool.
 #[must_use]
 pub fn main() -> ExitCode {
-    let code = streamkeeper_base::platform::process::run_main(run);
+    let code = streamkeeper_platform::process::run_main(run);
     STDERR.flush();
     code
 }

@@ -4,9 +4,9 @@ use std::backtrace::{Backtrace, BacktraceStatus};
 use std::io::{self, Write};
 use std::panic::PanicHookInfo;
 
-use streamkeeper_base::line_queue::STDERR;
-use streamkeeper_base::platform::fs::stderr_file;
 use streamkeeper_base::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable};
+use streamkeeper_platform::fs::stderr_file;
+use streamkeeper_platform::line_queue::STDERR;
 use tracing_subscriber::EnvFilter;
 
 /// Starts logging. `STREAMKEEPER_LOG` is the filter (default `info`).

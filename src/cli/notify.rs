@@ -2,8 +2,8 @@
 
 use std::io;
 
-use streamkeeper_base::line_queue::{LineQueue, STDERR};
-use streamkeeper_base::platform::system::notify_ready;
+use streamkeeper_platform::line_queue::{LineQueue, STDERR};
+use streamkeeper_platform::system::notify_ready;
 
 /// The log messages that Testcontainers waits for in Kafka's images, combined into one line. The line matches the
 /// patterns of the Java, Go and Python libraries, including Python's patterns for both `ZooKeeper` and `KRaft` mode.
@@ -12,7 +12,7 @@ const KAFKA_STARTED_LINE: &str =
 
 /// Prints a line to stdout for scripts. It does not block the server if stdout is a full pipe, as after `2>&1`.
 pub(super) fn print_status(line: String) -> io::Result<()> {
-    static STDOUT: LineQueue = LineQueue::new(|line| streamkeeper_base::stdout::print(line));
+    static STDOUT: LineQueue = LineQueue::new(|line| streamkeeper_platform::stdout::print(line));
     STDOUT.start()?;
     // A script that sees the line may read the log next, or kill the server.
     STDERR.flush();

@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 use clap::Subcommand;
 use streamkeeper_backup::{BackupDir, BackupError, RestoreOptions, StoredBackup, repair};
 use streamkeeper_base::config::Config;
-use streamkeeper_base::platform::fs::stdout_file;
-use streamkeeper_base::platform::permissions::restrict_stdout;
-use streamkeeper_base::progress;
-use streamkeeper_base::stdout::{self, print};
-use streamkeeper_runtime::offline::{
+use streamkeeper_node::offline::{
     InspectOptions, OfflineError, OwnerKeeper, compact, dump, give_up, inspect, restore, verify,
 };
+use streamkeeper_platform::fs::stdout_file;
+use streamkeeper_platform::permissions::restrict_stdout;
+use streamkeeper_platform::progress;
+use streamkeeper_platform::stdout::{self, print};
 
 use crate::backup::{self, UndoArguments};
 use crate::serve::{parse_key_value, read_settings};

@@ -3,7 +3,7 @@
 use std::io;
 
 use streamkeeper_base::memory::process_limit;
-use streamkeeper_base::platform::system::{memory_ulimit, restart_with_variables};
+use streamkeeper_platform::system::{memory_ulimit, restart_with_variables};
 use tokio::runtime::{Builder, Runtime};
 
 const MIB: usize = 1024 * 1024;

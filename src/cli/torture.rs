@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use clap::builder::PossibleValuesParser;
-use streamkeeper_base::platform::signals::{SignalKind, signal};
+use streamkeeper_platform::signals::{SignalKind, signal};
 use streamkeeper_testing::torture::{self, ClientKind, Mode, Plan, Report, TortureError};
 
 use super::print;

@@ -4,7 +4,7 @@
 use std::io;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use streamkeeper_base::platform::net::is_closed_by_peer;
+use streamkeeper_platform::net::is_closed_by_peer;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 pub const PREFIX_BYTES: usize = 4;

@@ -120,7 +120,7 @@ impl Client {
     /// # Errors
     /// Returns [`ClientError::Io`] if the connection fails, or [`ClientError::TimedOut`] after 30 seconds.
     pub async fn connect(address: impl ToSocketAddrs) -> Result<Self, ClientError> {
-        let stream = with_timeout(DEFAULT_TIMEOUT, streamkeeper_base::platform::net::connect(address)).await?;
+        let stream = with_timeout(DEFAULT_TIMEOUT, streamkeeper_platform::net::connect(address)).await?;
         stream.set_nodelay(true)?;
         Ok(Self::over(stream))
     }

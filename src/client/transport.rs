@@ -11,7 +11,7 @@ use tokio_rustls::TlsConnector;
 
 /// Connects to `host:port`, and performs the TLS handshake if `tls` is set.
 pub(crate) async fn open(address: &str, tls: Option<&Arc<ClientConfig>>) -> io::Result<Box<dyn Stream>> {
-    let stream = streamkeeper_base::platform::net::connect(address).await?;
+    let stream = streamkeeper_platform::net::connect(address).await?;
     stream.set_nodelay(true)?;
     let Some(tls) = tls else { return Ok(Box::new(stream)) };
     let host = parse_address(address).map(|address| address.host).unwrap_or_default();

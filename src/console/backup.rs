@@ -13,9 +13,9 @@ use parking_lot::Mutex;
 use streamkeeper_base::types::random_seed;
 use streamkeeper_client::http::{CHECKSUM_HEADER, checksum_header};
 use streamkeeper_http::responses::{HttpError, HttpResponse, HttpResult, done, with_content_type};
-use streamkeeper_runtime::BackupView;
-use streamkeeper_runtime::backup::listing::{CHECKSUM_BYTES_MAX, Listing, READ_BYTES_MAX};
-use streamkeeper_runtime::blocking::run_blocking;
+use streamkeeper_node::BackupView;
+use streamkeeper_node::backup::listing::{CHECKSUM_BYTES_MAX, Listing, READ_BYTES_MAX};
+use streamkeeper_node::blocking::run_blocking;
 use tokio::time::Instant;
 
 use super::call::Call;
@@ -203,7 +203,7 @@ fn read(view: &BackupView, file: usize, range: Range<u64>) -> Result<Vec<u8>, Ht
 
 fn crc_of(view: &BackupView, file: usize, range: Range<u64>) -> Result<u32, HttpError> {
     let mut crc = 0;
-    for piece in streamkeeper_runtime::backup::listing::pieces(range, READ_BYTES_MAX) {
+    for piece in streamkeeper_node::backup::listing::pieces(range, READ_BYTES_MAX) {
         crc = crc32c::crc32c_append(crc, &read(view, file, piece)?);
     }
     Ok(crc)

@@ -4,9 +4,9 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use streamkeeper_http::responses::{HttpError, HttpResult, ok};
-use streamkeeper_runtime::Handle;
-use streamkeeper_runtime::blocking::run_blocking;
-use streamkeeper_runtime::history::{Event, Query, Requester};
+use streamkeeper_node::Handle;
+use streamkeeper_node::blocking::run_blocking;
+use streamkeeper_node::history::{Event, Query, Requester};
 
 use super::call::Call;
 use super::parameters::{Parameter, invalid};

@@ -8,9 +8,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use streamkeeper_base::types::{Offset, TopicImage, TopicName, TopicPartition};
-use streamkeeper_runtime::Handle;
+use streamkeeper_log::{Bounds, PartitionLog};
+use streamkeeper_node::Handle;
 use streamkeeper_state::coordinator::stats::{GroupStats, Position};
-use streamkeeper_storage::log::{Bounds, PartitionLog};
 
 use crate::waits::reasons;
 use crate::waits::records::has_records_from;

@@ -149,7 +149,7 @@ impl Service for HttpContext {
 mod tests {
     use streamkeeper_broker::testing::Fixture;
     use streamkeeper_http::CONNECTION_AGE_MAX;
-    use streamkeeper_runtime::Unavailable;
+    use streamkeeper_node::Unavailable;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpStream;
 

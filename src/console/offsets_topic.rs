@@ -2,7 +2,7 @@
 
 use streamkeeper_base::types::topic_names::OFFSETS_TOPIC;
 use streamkeeper_http::responses::HttpError;
-use streamkeeper_runtime::Handle;
+use streamkeeper_node::Handle;
 
 /// Brings `topic` up to date if it is `__consumer_offsets`.
 pub async fn refresh(handle: &Handle, topic: &str) -> Result<(), HttpError> {

@@ -7,10 +7,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use streamkeeper_base::memory::{Budget, Purpose};
 use streamkeeper_http::responses::HttpError;
-use streamkeeper_runtime::Unavailable;
-use streamkeeper_runtime::blocking::run_blocking;
+use streamkeeper_node::Unavailable;
+use streamkeeper_node::blocking::run_blocking;
+use streamkeeper_platform::budget::{Budget, Purpose};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 const ALLOWANCE_BYTES_MIN: usize = 2 * 1024 * 1024;

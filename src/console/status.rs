@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 use streamkeeper_broker::limits::{configured_max, limit_reached};
 use streamkeeper_broker::{Running, ServerState};
 use streamkeeper_http::responses::{HttpError, HttpResponse, HttpResult, ok, text, with_content_type};
-use streamkeeper_runtime::Status;
-use streamkeeper_runtime::metrics::StateNames;
+use streamkeeper_node::Status;
+use streamkeeper_node::metrics::StateNames;
 use tokio::sync::Mutex;
 
 use super::GATEWAY_ON_STANDBY;

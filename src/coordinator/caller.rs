@@ -6,6 +6,7 @@ use streamkeeper_base::types::{Authorizer, ErrorCode, GroupId};
 use streamkeeper_protocol::errors::error_response;
 use streamkeeper_protocol::{Request, Response, messages};
 use streamkeeper_runtime::close_notice::{CloseNotice, next_connection_id};
+use streamkeeper_runtime::standalone::Standalone;
 use streamkeeper_runtime::{Input, Unavailable};
 use streamkeeper_state::coordinator::{ClosedConnection, Input as Groups};
 use streamkeeper_state::metadata::{self, Input as Metadata};
@@ -26,7 +27,7 @@ pub struct Caller {
     pub(crate) client_id: Arc<str>,
     client_host: Arc<str>,
     /// `None` for the coordinator's own caller, which never disconnects.
-    connection: Option<(Connection, CloseNotice)>,
+    connection: Option<(Connection, CloseNotice<Standalone>)>,
 }
 
 impl Caller {

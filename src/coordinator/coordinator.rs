@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use streamkeeper_base::clock::Clock;
 use streamkeeper_base::config::Config;
 use streamkeeper_base::types::{ErrorCode, TopicId, random_seed};
+use streamkeeper_platform::clock::Clock;
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use streamkeeper_protocol::messages::create_topics_request::CreatableTopic;
@@ -16,7 +16,8 @@ use streamkeeper_protocol::messages::{CreatePartitionsRequest, CreateTopicsReque
 use streamkeeper_runtime::blocking::run_blocking;
 use streamkeeper_runtime::close_notice::CloseNotice;
 use streamkeeper_runtime::metrics::{Collector, Metrics};
-use streamkeeper_runtime::{Durability, Handle, HostOffsets, Input, Options, Runtime};
+use streamkeeper_runtime::standalone::{HostOffsets, Standalone};
+use streamkeeper_runtime::{Durability, Handle, Input, Options, Runtime};
 use streamkeeper_state::coordinator::streams::assignor::TaskAssignor;
 use streamkeeper_state::coordinator::{self, Assignors};
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -41,7 +42,7 @@ use crate::{Caller, CoordinatorError, GroupWatch, ServerFailed, StartError};
 /// # });
 /// ```
 pub struct Coordinator {
-    runtime: Runtime,
+    runtime: Runtime<Standalone>,
     metrics: Arc<Metrics>,
     caller: Caller,
     _close_guard: DropGuard,
@@ -49,7 +50,7 @@ pub struct Coordinator {
 
 /// What a coordinator shares with its callers.
 pub(crate) struct Shared {
-    pub(crate) handle: Handle,
+    pub(crate) handle: Handle<Standalone>,
     /// The group and client id of each [`Member`](crate::Member).
     pub(crate) members: Mutex<BTreeSet<(String, Arc<str>)>>,
     closed: CancellationToken,
@@ -57,7 +58,7 @@ pub(crate) struct Shared {
 
 impl Shared {
     /// Submits `input` when the result is dropped.
-    pub(crate) fn notice(&self, input: coordinator::Input) -> CloseNotice {
+    pub(crate) fn notice(&self, input: coordinator::Input) -> CloseNotice<Standalone> {
         CloseNotice::new(&self.handle, &self.closed, || Input::Coordinator(input))
     }
 }
@@ -81,7 +82,7 @@ pub struct CoordinatorBuilder {
     config: Config,
     assignors: Vec<Arc<dyn TaskAssignor>>,
     clock: Clock,
-    offsets: HostOffsets,
+    offsets: Option<HostOffsets>,
 }
 
 impl CoordinatorBuilder {
@@ -106,7 +107,7 @@ impl CoordinatorBuilder {
     /// Streams groups need it to accept a changed topology, and to place tasks with state. Without it, every topic counts as
     /// holding records. All requests wait while it runs, so it must not block.
     pub fn offsets(self, offsets: impl Fn(&str, i32) -> Range<i64> + Send + Sync + 'static) -> Self {
-        Self { offsets: Arc::new(offsets), ..self }
+        Self { offsets: Some(Arc::new(offsets)), ..self }
     }
 
     /// Opens the coordinator, and creates its directory if that does not exist.
@@ -129,12 +130,11 @@ impl CoordinatorBuilder {
             seed: random_seed(),
             metrics: Arc::clone(&metrics),
             assignors,
-            predecessor: None,
         };
-        let loaded = run_blocking(move || Runtime::load(&options)).await;
+        let loaded = run_blocking(move || Standalone::load(&options, offsets)).await;
         let loaded = loaded.map_err(|error| StartError::Internal(error.to_string()))??;
 
-        let runtime = loaded.with_host_offsets(offsets).start();
+        let runtime = loaded.start();
         let closed = CancellationToken::new();
         let shared = Shared { handle: runtime.handle().clone(), members: Mutex::default(), closed: closed.clone() };
         let caller = Caller::permanent(Arc::new(shared));
@@ -150,7 +150,7 @@ impl Coordinator {
             config: Config::default(),
             assignors: Vec::new(),
             clock: Clock::system(),
-            offsets: Arc::new(|_, _| 0..1),
+            offsets: None,
         }
     }
 

@@ -20,9 +20,9 @@ mod errors;
 mod member;
 mod watch;
 
-pub use streamkeeper_base::clock::Clock;
 pub use streamkeeper_base::config::{Config, ConfigError};
 pub use streamkeeper_base::types::{ErrorCode, TimestampMs, TopicId};
+pub use streamkeeper_platform::clock::Clock;
 pub use streamkeeper_runtime::OpenError;
 pub use streamkeeper_runtime::history::{Event, Requester};
 

@@ -4,9 +4,9 @@
 use std::fs;
 use std::path::Path;
 
-use streamkeeper_base::platform::fs::DirClaim;
 use streamkeeper_coordinator::StartError;
-use streamkeeper_runtime::OpenError;
+use streamkeeper_node::OpenError;
+use streamkeeper_platform::fs::DirClaim;
 use streamkeeper_storage::disk::private;
 use streamkeeper_storage::store::DataDir;
 use tempfile::TempDir;

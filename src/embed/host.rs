@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use streamkeeper_base::clock::Clock;
 use streamkeeper_base::config::{Address, Config, ConfigError};
 use streamkeeper_base::types::{AccessImage, Authorizer, MetadataImage, ProducerId, TopicId, TopicName, random_seed};
 use streamkeeper_broker::hook::Hook;
@@ -18,12 +17,13 @@ use streamkeeper_broker::{ConnectionRegistry, KafkaListener, Running, ServerStat
 use streamkeeper_console::Waiter;
 use streamkeeper_coordinator::{ServerFailed, StartError};
 use streamkeeper_http::ControlError;
+use streamkeeper_node::backup::access::LocalAccess;
+use streamkeeper_node::blocking::run_blocking;
+use streamkeeper_node::metrics::Metrics;
+use streamkeeper_node::{Handle, Input, OpenedRuntime, Options, PredecessorState, Runtime};
+use streamkeeper_platform::clock::Clock;
 use streamkeeper_protocol::messages::InitProducerIdRequest;
 use streamkeeper_protocol::{Response, message};
-use streamkeeper_runtime::backup::access::LocalAccess;
-use streamkeeper_runtime::blocking::run_blocking;
-use streamkeeper_runtime::metrics::Metrics;
-use streamkeeper_runtime::{Handle, Input, Options, PredecessorState, Runtime};
 use streamkeeper_state::coordinator::Assignors;
 use streamkeeper_state::{RequestContext, transactions};
 use streamkeeper_testkit::faults::Faults;
@@ -415,9 +415,8 @@ impl Host {
             seed,
             metrics: Arc::clone(&metrics),
             assignors: self.options.assignors.clone(),
-            predecessor: predecessor.as_ref().map(|predecessor| predecessor.state.clone()),
         };
-        let opened = blocking(move || Ok(Box::new(Runtime::open(options)?))).await?;
+        let opened = blocking(move || Ok(Box::new(OpenedRuntime::open(&options)?))).await?;
         let checked =
             self.check_data(&dir, &listeners, &metrics, &opened.config(), &opened.image(), &opened.access()).await;
         let changes = match checked {
@@ -427,7 +426,8 @@ impl Host {
                 return Err(error);
             }
         };
-        let mut opened = blocking(move || Ok(opened.accept()?)).await?;
+        let state = predecessor.as_ref().map(|predecessor| predecessor.state.clone());
+        let mut opened = blocking(move || Ok(opened.accept(state)?)).await?;
         LocalAccess::publish(self.options.backup_access.as_ref(), &data_dir);
         opened.reuse_topic_ids(predecessor.map(|predecessor| predecessor.topic_ids).unwrap_or_default());
         let instance = Instance { runtime: opened.start(), dir };

@@ -12,8 +12,8 @@ use streamkeeper_base::config::{Config, NewTopic};
 use streamkeeper_base::types::{AccessImage, MetadataImage};
 use streamkeeper_broker::KafkaListener;
 use streamkeeper_coordinator::StartError;
-use streamkeeper_runtime::Handle;
-use streamkeeper_runtime::blocking::run_blocking;
+use streamkeeper_node::Handle;
+use streamkeeper_node::blocking::run_blocking;
 use streamkeeper_storage::disk::RealDisk;
 use streamkeeper_storage::store::initial_options;
 

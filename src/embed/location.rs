@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use streamkeeper_base::config::Config;
 use streamkeeper_coordinator::StartError;
-use streamkeeper_runtime::{Durability, OpenError};
+use streamkeeper_node::{Durability, OpenError};
 use streamkeeper_storage::store::DataDir;
 
 use super::ephemeral::EphemeralDir;

@@ -6,9 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use streamkeeper_base::clock::Clock;
 use streamkeeper_base::config::{Address, Config, ConfigError, Listener, NewTopic, parse_address};
-use streamkeeper_base::platform::net::{BACKLOG_MAX, ListenSocket, listen_with_backlog};
 use streamkeeper_base::types::{TimestampMs, random_seed};
 use streamkeeper_broker::limits::has_allowlist;
 use streamkeeper_broker::{
@@ -19,9 +17,11 @@ use streamkeeper_console::ui::WebUi;
 use streamkeeper_coordinator::{ServerFailed, StartError};
 use streamkeeper_http::HttpAuth;
 use streamkeeper_http::access::{AccessRule, Deployment};
+use streamkeeper_node::{Loaded, Status};
+use streamkeeper_platform::clock::Clock;
+use streamkeeper_platform::net::{BACKLOG_MAX, ListenSocket, listen_with_backlog};
 #[cfg(feature = "registry")]
 use streamkeeper_registry::RegistryApi;
-use streamkeeper_runtime::{Loaded, Status};
 use streamkeeper_state::coordinator::Assignors;
 use streamkeeper_state::coordinator::streams::assignor::TaskAssignor;
 use streamkeeper_testkit::control::{Control, ControlRoutes};

@@ -5,10 +5,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use streamkeeper_base::clock::ClockShift;
 use streamkeeper_coordinator::StartError;
 use streamkeeper_http::ControlError;
-use streamkeeper_runtime::OpenError;
+use streamkeeper_node::OpenError;
+use streamkeeper_platform::clock::ClockShift;
 use streamkeeper_storage::store::{DataDir, KvStore};
 
 use super::ephemeral::EphemeralDir;

@@ -7,7 +7,7 @@ use streamkeeper_base::config::{Config, ConfigError, NewTopic, TopicConfig, keep
 use streamkeeper_base::types::{MetadataImage, TopicImage};
 use streamkeeper_coordinator::StartError;
 use streamkeeper_http::requests::{ConfigChanges, Rejection, alter_topic, create_topics};
-use streamkeeper_runtime::{Handle, Unavailable};
+use streamkeeper_node::{Handle, Unavailable};
 
 /// What an option says about a topic.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -39,7 +39,7 @@ impl<'a> TopicChanges<'a> {
         let defaults = TopicConfig::effective(config, &image.broker_configs, []);
         let validate =
             |configs: &BTreeMap<String, String>| TopicConfig::validate(config, &image.broker_configs, configs);
-        let (mut missing, mut changed) = (Vec::new(), Vec::new());
+        let (mut missing, mut edited) = (Vec::new(), Vec::new());
         for topic in topics.values() {
             let cannot_create =
                 |error: ConfigError| StartError::Topic { name: topic.name.clone(), reason: error.message };
@@ -58,10 +58,10 @@ impl<'a> TopicChanges<'a> {
                 configs.retain(|key, _| !changes.contains_key(key));
                 configs.extend(changes.iter().filter_map(|(key, value)| Some((key.clone(), value.clone()?))));
                 validate(&configs).map_err(|error| cannot_change(&topic.name, &error.message))?;
-                changed.push((topic.name.as_str(), changes));
+                edited.push((topic.name.as_str(), changes));
             }
         }
-        Ok(Self { missing, changed })
+        Ok(Self { missing, changed: edited })
     }
 
     /// Applies the changes, or none of them if one exceeds a limit. `topics` has all options.

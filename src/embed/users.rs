@@ -7,15 +7,15 @@ use streamkeeper_base::config::{Config, ConfigError};
 use streamkeeper_base::types::access::scram_keys::{credential, salted_password};
 use streamkeeper_base::types::{AccessImage, ScramCredential, ScramMechanism};
 use streamkeeper_broker::KafkaListener;
+use streamkeeper_cluster::access;
 use streamkeeper_coordinator::StartError;
 use streamkeeper_http::requests::submit;
+use streamkeeper_node::{ClusterInput, Handle, Input, Unavailable};
 use streamkeeper_protocol::messages::AlterUserScramCredentialsRequest;
 use streamkeeper_protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
 use streamkeeper_protocol::{Response, message};
-use streamkeeper_runtime::{Handle, Input, Unavailable};
 use streamkeeper_security::scram::{ITERATIONS, random_text};
 use streamkeeper_security::{PLACEHOLDER_ERROR, is_placeholder};
-use streamkeeper_state::access;
 
 /// The SCRAM-SHA-256 credential of each user's option.
 pub(super) type PasswordHashes = BTreeMap<String, ScramCredential>;
@@ -131,7 +131,7 @@ async fn set_password(handle: &Handle, name: &str, password: &str) -> Result<(),
         })
     };
     let request = message!(AlterUserScramCredentialsRequest { upsertions: ScramMechanism::ALL.map(upsertion).into() });
-    let input = |context| Input::Access(access::Input::AlterUserScramCredentials(context));
+    let input = |context| Input::Extension(ClusterInput::Access(access::Input::AlterUserScramCredentials(context)));
     let reply = submit(handle, 0, request, input).await;
     let Response::AlterUserScramCredentials(response) = reply.map_err(|error| error.to_string())? else {
         return Err(Unavailable::unexpected_reply("Response::AlterUserScramCredentials").to_string());

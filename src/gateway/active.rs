@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use streamkeeper_base::types::{ErrorCode, TopicName};
-use streamkeeper_runtime::metrics::Metrics;
-use streamkeeper_runtime::{Input, remote};
+use streamkeeper_node::metrics::Metrics;
+use streamkeeper_node::{ClusterInput, Input, remote};
 use tokio::sync::{Mutex, Semaphore};
 use tokio_util::sync::CancellationToken;
 
@@ -56,7 +56,7 @@ impl ActiveGateway {
             tracing::warn!(%error, "cannot describe topics in the upstream cluster");
             ErrorCode::CoordinatorLoadInProgress
         })?;
-        self.coordinator.notify(Input::Remote(remote::Input::Topics(changes))).await;
+        self.coordinator.notify(Input::Extension(ClusterInput::Remote(remote::Input::Topics(changes)))).await;
         Ok(())
     }
 }

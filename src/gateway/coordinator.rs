@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use streamkeeper_base::types::{ErrorCode, IS_CHECKED_BUILD, Lsn, TopicName};
+use streamkeeper_node::{Call, ClusterInput, Handle, Input, Unavailable, calls, remote};
 use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 use streamkeeper_protocol::{Response, StrBytes};
-use streamkeeper_runtime::{Call, Handle, Input, Unavailable, remote};
 use streamkeeper_state::coordinator::remote::{GatewayQuery, GatewayReply, GroupInventory, GroupStatus};
 use streamkeeper_state::coordinator::streams::TopicOffsets;
 use streamkeeper_state::metadata::TopicSpec;
@@ -30,12 +30,13 @@ impl Coordinator {
         make_input: impl FnOnce(ReplyTo) -> RequestContext<StreamsGroupHeartbeatRequest>,
         offsets: TopicOffsets,
     ) -> Result<(StreamsGroupHeartbeatResponse, Vec<TopicSpec>), ErrorCode> {
-        self.call(|to| Call::gateway_heartbeat(make_input(to), offsets)).await
+        self.call(|to| calls::gateway_heartbeat(make_input(to), offsets)).await
     }
 
     /// See [`remote::Input::ConfirmOwnership`].
     pub(super) async fn confirm_ownership(&self) -> Result<(), ErrorCode> {
-        self.call(|to| Call::completion(Input::Remote(remote::Input::ConfirmOwnership(to)))).await
+        self.call(|to| Call::completion(Input::Extension(ClusterInput::Remote(remote::Input::ConfirmOwnership(to)))))
+            .await
     }
 
     pub(super) async fn group_status(&self, group: &str) -> Result<GroupStatus, ErrorCode> {
@@ -81,7 +82,7 @@ impl Coordinator {
     }
 
     async fn query(&self, query: GatewayQuery) -> Result<GatewayReply, ErrorCode> {
-        self.call(|to| Call::gateway_query(to, query)).await
+        self.call(|to| calls::gateway_query(to, query)).await
     }
 
     async fn call<T>(&self, build: impl FnOnce(ReplyTo) -> Call<T>) -> Result<T, ErrorCode> {

@@ -11,7 +11,7 @@ use futures_util::stream::{BoxStream, StreamExt, poll_fn};
 use streamkeeper_base::config::{Address, Config, ConfigError};
 use streamkeeper_broker::authentication::tls_handshake;
 use streamkeeper_broker::offload::{Offload, off_worker};
-use streamkeeper_runtime::blocking::run_blocking;
+use streamkeeper_node::blocking::run_blocking;
 use streamkeeper_security::tls::{ClientAuth, ServerTls};
 use streamkeeper_security::{Reloadable, Settings, Stream};
 use tokio::net::TcpStream;
@@ -78,7 +78,7 @@ impl Host for SystemHost {
         let handshakes = self.handshakes.clone();
         Box::pin(async move {
             let host = if address.host.is_empty() { "0.0.0.0" } else { &address.host };
-            let listener = streamkeeper_base::platform::net::listen_with_backlog(host, address.port, backlog).await?;
+            let listener = streamkeeper_platform::net::listen_with_backlog(host, address.port, backlog).await?;
             let port = listener.local_addr()?.port();
             let accepts = poll_fn(move |context| listener.poll_accept(context).map(Some));
             let incoming = accepts.map(move |accepted| {

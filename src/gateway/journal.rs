@@ -11,13 +11,13 @@ use std::ops::ControlFlow;
 use std::time::Duration;
 
 use bytes::Bytes;
-use streamkeeper_base::clock::Clock;
 use streamkeeper_base::config::NewTopic;
 use streamkeeper_base::types::{ErrorCode, IS_CHECKED_BUILD};
+use streamkeeper_batch::{BatchBuilder, Compression, NewRecord};
 use streamkeeper_client::admin::{Admin, AdminError, Isolation, Subject, TopicPartition, TransactionalWriter, all};
 use streamkeeper_client::records::{FetchedRecord, ReadError, RecordReader, earliest_and_latest_offsets};
-use streamkeeper_protocol::batch::{BatchBuilder, Compression, NewRecord};
-use streamkeeper_runtime::remote::{RemoteJournal, RemoteRuntime};
+use streamkeeper_node::remote::{RemoteJournal, RemoteRuntime};
+use streamkeeper_platform::clock::Clock;
 use streamkeeper_storage::journal::{Entry, Item};
 use streamkeeper_storage::store::migrate::{OLDEST_GATEWAY_READER, is_readable};
 use tokio::time::Instant;

@@ -59,15 +59,16 @@ pub(crate) use error::GatewayError;
 use futures_util::future::BoxFuture;
 pub(crate) use host::Host;
 pub use host::SystemHost;
-use lease::Lease;
-use streamkeeper_base::clock::Clock;
 use streamkeeper_base::config::{Address, Config};
 use streamkeeper_broker::ServerState;
 use streamkeeper_client::Security;
-use streamkeeper_runtime::Loaded;
-use streamkeeper_runtime::metrics::Metrics;
+use streamkeeper_node::Loaded;
+use streamkeeper_node::metrics::Metrics;
+use streamkeeper_platform::clock::Clock;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
+
+use lease::Lease;
 use upstream::Upstream;
 
 /// How long a gateway waits after stepping down, so that another one can acquire the lease.

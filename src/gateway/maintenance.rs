@@ -9,8 +9,8 @@ use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::iter;
 use streamkeeper_base::types::{Authorizer, GroupId};
+use streamkeeper_node::{ClusterInput, Input, remote};
 use streamkeeper_protocol::messages::DeleteGroupsRequest;
-use streamkeeper_runtime::{Input, remote};
 use streamkeeper_state::RequestContext;
 use streamkeeper_state::coordinator::Input as Groups;
 use tokio::time::sleep;
@@ -91,7 +91,7 @@ async fn refresh_topics(gateway: Arc<ActiveGateway>) {
         let _ = gateway.refresh_topics(&inventory.topics).await;
         let mut topics = gateway.topics.lock().await;
         let evicted = topics.evict(&inventory.topics);
-        gateway.coordinator.notify(Input::Remote(remote::Input::Topics(evicted))).await;
+        gateway.coordinator.notify(Input::Extension(ClusterInput::Remote(remote::Input::Topics(evicted)))).await;
     }
 }
 

@@ -16,8 +16,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use streamkeeper_base::types::{ErrorCode, GroupId};
 use streamkeeper_client::admin::{Admin, AdminError, CoordinatorRoute, StaticMembership, StaticMembershipOptions};
-use streamkeeper_runtime::metrics::GatewayMetrics;
-use streamkeeper_runtime::{Input, remote};
+use streamkeeper_node::metrics::GatewayMetrics;
+use streamkeeper_node::{ClusterInput, Input, remote};
 use streamkeeper_state::coordinator::remote::GroupStatus;
 use tokio::sync::{Mutex, RwLock, RwLockReadGuard};
 
@@ -242,7 +242,9 @@ impl Memberships {
                 }
             });
             if is_unreachable || error_code.is_some_and(is_coordinator_unavailable) {
-                self.coordinator.notify(Input::Remote(remote::Input::ResetSessions(group))).await;
+                self.coordinator
+                    .notify(Input::Extension(ClusterInput::Remote(remote::Input::ResetSessions(group))))
+                    .await;
             }
         }
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use streamkeeper_broker::spool::Spool;
 use streamkeeper_broker::{Running, ServerState};
-use streamkeeper_runtime::metrics::Metrics;
+use streamkeeper_node::metrics::Metrics;
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ring::digest::{SHA256, digest};
 use streamkeeper_base::types::{ErrorCode, TopicId, TopicName};
 use streamkeeper_client::admin::{Admin, AdminError, TopicDescription};
-use streamkeeper_runtime::remote::TopicChanges;
+use streamkeeper_node::remote::TopicChanges;
 use tokio::time::Instant;
 
 /// An unused topic is evicted this long after its last refresh.

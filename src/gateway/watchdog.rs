@@ -16,10 +16,10 @@ use std::thread;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use streamkeeper_base::platform::process::{Parent, into_blocking, stdin_pipe};
-use streamkeeper_base::platform::signals::{SignalKind, signal};
-use streamkeeper_base::platform::system::{exit_with_parent, is_busy};
 use streamkeeper_client::{Admin, Security};
+use streamkeeper_platform::process::{Parent, into_blocking, stdin_pipe};
+use streamkeeper_platform::signals::{SignalKind, signal};
+use streamkeeper_platform::system::{exit_with_parent, is_busy};
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, Command};
 use tokio::time::{sleep, timeout};
@@ -181,7 +181,7 @@ fn kill(gateway: &Parent, instructions: Instructions) -> io::Result<()> {
         if let Err(error) = release_lease(&instructions) {
             tracing::warn!(%error, "cannot release the lease; the next gateway takes over when it expires");
         }
-        streamkeeper_base::line_queue::STDERR.flush();
+        streamkeeper_platform::line_queue::STDERR.flush();
         drop(finished);
     });
     let _ = wait.recv_timeout(RELEASE_TIMEOUT);

@@ -9,10 +9,11 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::body::{Body, Incoming};
 use serde::Deserialize;
-use streamkeeper_base::memory::{Purpose, Reservation, Share, count_json_values};
+use streamkeeper_base::memory::{Share, count_json_values};
 use streamkeeper_broker::Running;
 use streamkeeper_broker::backlog::Backlog;
 use streamkeeper_broker::spool::Spool;
+use streamkeeper_platform::budget::{Purpose, Reservation};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::responses::HttpError;

@@ -1,7 +1,7 @@
 //! The error of test control operations, in the Rust API and over HTTP.
 
 use streamkeeper_coordinator::StartError;
-use streamkeeper_runtime::Unavailable;
+use streamkeeper_node::Unavailable;
 
 /// An error from a test control operation.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -5,12 +5,12 @@ use std::net::IpAddr;
 
 use streamkeeper_base::config::NewTopic;
 use streamkeeper_base::types::ErrorCode;
+use streamkeeper_node::history::Requester;
+use streamkeeper_node::{Handle, Input, Unavailable};
 use streamkeeper_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use streamkeeper_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use streamkeeper_protocol::messages::{CreateTopicsRequest, IncrementalAlterConfigsRequest};
 use streamkeeper_protocol::{Response, message};
-use streamkeeper_runtime::history::Requester;
-use streamkeeper_runtime::{Handle, Input, Unavailable};
 use streamkeeper_state::{RequestContext, metadata};
 
 const CREATE_TOPICS_VERSION: i16 = 7;

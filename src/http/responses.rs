@@ -8,7 +8,7 @@ use hyper::header::{CONNECTION, CONTENT_TYPE, HeaderValue};
 use hyper::{Response, StatusCode};
 use percent_encoding::percent_decode_str;
 use serde::Serialize;
-use streamkeeper_runtime::{Unavailable, ViewError};
+use streamkeeper_node::{Unavailable, ViewError};
 
 use super::control_error::ControlError;
 

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use serde_json::Value;
-use streamkeeper_protocol::schema::wire::SchemaKey;
-use streamkeeper_protocol::schema::{DEPENDENCIES_MAX, SCHEMA_BYTES_MAX, SchemaType};
-use streamkeeper_schema::{Schema, Spelling, memory, repair_wire_literals};
-use streamkeeper_state::registry::{
+use streamkeeper_cluster::registry::{
     Contract, Deleted, INVALID_SCHEMA, Mode, Reference, Registration, RegistryError, RegistryImage, SchemaValue,
     Settings, Subject,
 };
+use streamkeeper_protocol::schema::wire::SchemaKey;
+use streamkeeper_protocol::schema::{DEPENDENCIES_MAX, SCHEMA_BYTES_MAX, SchemaType};
+use streamkeeper_schema::{Schema, Spelling, memory, repair_wire_literals};
 
 use super::contract::{self, Metadata, RuleSet};
 use super::fingerprints::sorted;

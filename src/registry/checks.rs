@@ -1,8 +1,8 @@
 //! The checks that a schema must pass to become a new version.
 
+use streamkeeper_cluster::registry::{CompatibilityLevel, CompatibilityPolicy, Contract, Deleted, RegistryError};
 use streamkeeper_protocol::schema::wire::SchemaKey;
 use streamkeeper_schema::{Comparison, Schema};
-use streamkeeper_state::registry::{CompatibilityLevel, CompatibilityPolicy, Contract, Deleted, RegistryError};
 
 use super::Version;
 use super::candidate::{Candidate, latest};

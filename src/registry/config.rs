@@ -6,11 +6,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use streamkeeper_base::types::CollectMap;
-use streamkeeper_runtime::Unavailable;
-use streamkeeper_state::registry::{
+use streamkeeper_cluster::registry::{
     Change, CompatibilityLevel, CompatibilityPolicy, Contract, Mode, Outcome, RegistryError, Settings, Subject,
     parse_name,
 };
+use streamkeeper_node::Unavailable;
 
 use super::contract::{self, Metadata, Part, RuleSet, raw};
 use super::errors::{INVALID_BODY, INVALID_COMPATIBILITY, INVALID_MODE, SUBJECT_CONFIG_NOT_SET, SUBJECT_MODE_NOT_SET};
@@ -221,6 +221,6 @@ fn falls_back(call: &Call, subject: &str) -> bool {
 fn previous_settings(outcome: &Outcome) -> Result<(Option<CompatibilityLevel>, Mode), RegistryError> {
     match *outcome {
         Outcome::Configured { compatibility, mode } => Ok((compatibility, mode)),
-        _ => Err(Unavailable::unexpected_reply("Outcome::Configured").into()),
+        _ => Err(RegistryError::store(Unavailable::unexpected_reply("Outcome::Configured"))),
     }
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 use streamkeeper_base::types::CollectMap;
-use streamkeeper_state::registry::{Contract, RegistryError};
+use streamkeeper_cluster::registry::{Contract, RegistryError};
 
 use super::errors::{INVALID_RULE_SET, invalid_field};
 use super::request::is_empty;

@@ -1,8 +1,8 @@
 //! The error codes of the registry's HTTP layer, which are those of Confluent's API. A code starts with its HTTP status.
 //! The errors that the state machine also returns are constructors of [`RegistryError`].
 
+use streamkeeper_cluster::registry::RegistryError;
 use streamkeeper_http::body::BodyError;
-use streamkeeper_state::registry::RegistryError;
 
 pub(super) const BAD_REQUEST: u16 = 400;
 pub(super) const FORBIDDEN: u16 = 40301;

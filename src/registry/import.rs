@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 use serde_json::json;
+use streamkeeper_cluster::registry::{Change, Registration, RegistryError, SchemaValue};
 use streamkeeper_protocol::schema::wire::SchemaKey;
 use streamkeeper_schema::Spelling;
-use streamkeeper_state::registry::{Change, Registration, RegistryError, SchemaValue};
 use uuid::Uuid;
 
 use super::candidate::{Candidate, Checked};

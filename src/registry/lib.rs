@@ -28,15 +28,14 @@ use hyper::body::Incoming;
 use hyper::http::request::Parts;
 use hyper::{Request, StatusCode};
 use serde::Serialize;
-use streamkeeper_base::memory::{Pool, Purpose};
-use streamkeeper_protocol::schema::SchemaError;
-use streamkeeper_protocol::schema::wire::SchemaKey;
-use streamkeeper_runtime as runtime;
-use streamkeeper_runtime::blocking::run_blocking;
-use streamkeeper_runtime::{Handle, Unavailable};
-use streamkeeper_state::registry::{
+use streamkeeper_cluster::registry::{
     Change, CompatibilityLevel, Outcome, RegistryError, RegistryImage, SubjectVersionValue,
 };
+use streamkeeper_node::blocking::run_blocking;
+use streamkeeper_node::{Handle, Unavailable, calls};
+use streamkeeper_platform::budget::{Pool, Purpose};
+use streamkeeper_protocol::schema::SchemaError;
+use streamkeeper_protocol::schema::wire::SchemaKey;
 use streamkeeper_storage::disk::DescriptorBudget;
 use tokio::net::TcpListener;
 use tokio::sync::{Mutex, RwLock, Semaphore, watch};
@@ -117,7 +116,7 @@ impl RegistryApi {
         // after that. Otherwise this request could hold memory and wait for a reset, while the reset waits for another
         // request that needs the memory.
         let _no_replacement = self.replacement.read().await;
-        let registry = self.running().await?;
+        let registry = self.running().await.map_err(RegistryError::store)?;
         let call = Call::load(head, body, registry.memory()).await?;
         routes::dispatch(&registry, call).await
     }
@@ -211,7 +210,10 @@ impl Registry<'_> {
         &self,
         work: impl FnOnce(&Context) -> Result<T, RegistryError> + Send + 'static,
     ) -> Result<T, RegistryError> {
-        let permit = Arc::clone(&self.api.workers).acquire_owned().await.map_err(|_| Unavailable::Stopping)?;
+        let permit = Arc::clone(&self.api.workers)
+            .acquire_owned()
+            .await
+            .map_err(|_| RegistryError::store(Unavailable::Stopping))?;
         let context = Context {
             image: self.image(),
             schemas: Arc::clone(&self.api.schemas),
@@ -223,7 +225,7 @@ impl Registry<'_> {
             let _permit = permit;
             work(&context)
         });
-        task.await.map_err(|_| Unavailable::Panicked)?
+        task.await.map_err(|_| RegistryError::store(Unavailable::Panicked))?
     }
 
     /// Applies a change that needs no checks outside the sequencer, and waits until it is durable.
@@ -234,10 +236,9 @@ impl Registry<'_> {
 
     async fn submit(&self, change: Change) -> Result<Outcome, RegistryError> {
         self.handle
-            .call(|to| {
-                runtime::Call::change_registry(to, change).by(Arc::new(streamkeeper_http::requests::requester()))
-            })
-            .await?
+            .call(|to| calls::change_registry(to, change).by(Arc::new(streamkeeper_http::requests::requester())))
+            .await
+            .map_err(RegistryError::store)?
     }
 }
 
@@ -247,7 +248,7 @@ fn ok(body: &impl Serialize) -> Handled {
 }
 
 fn to_json(body: &impl Serialize) -> Result<Vec<u8>, RegistryError> {
-    Ok(serde_json::to_vec(body).map_err(|_| Unavailable::Panicked)?)
+    serde_json::to_vec(body).map_err(|_| RegistryError::store(Unavailable::Panicked))
 }
 
 fn error_response(error: &RegistryError) -> HttpResponse {

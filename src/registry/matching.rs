@@ -4,12 +4,12 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_cluster::registry::{
+    Contract, Deleted, Mode, RegistryError, SchemaValue, Settings, SubjectVersionValue,
+};
 use streamkeeper_protocol::schema::SchemaType;
 use streamkeeper_protocol::schema::wire::SchemaKey;
 use streamkeeper_schema::{Schema, Spelling};
-use streamkeeper_state::registry::{
-    Contract, Deleted, Mode, RegistryError, SchemaValue, Settings, SubjectVersionValue,
-};
 
 use super::Version;
 use super::candidate::{Candidate, latest};

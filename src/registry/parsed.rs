@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use streamkeeper_cluster::registry::{RegistryImage, SchemaValue};
 use streamkeeper_protocol::schema::SchemaError;
 use streamkeeper_protocol::schema::wire::SchemaKey;
 use streamkeeper_schema::{Schema, memory};
-use streamkeeper_state::registry::{RegistryImage, SchemaValue};
 
 use super::limits::{Work, cache_bytes_max, check_parsed_size};
 

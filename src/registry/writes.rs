@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use serde_json::json;
-use streamkeeper_runtime::Unavailable;
-use streamkeeper_state::registry::{
+use streamkeeper_cluster::registry::{
     Change, Deleted, Mode, Outcome, Registration, RegistryError, RegistryImage, Subject, SubjectVersionValue,
     VersionSelector,
 };
+use streamkeeper_node::Unavailable;
 
 use super::candidate::{Candidate, Checked};
 use super::contract::{Metadata, with_version};
@@ -62,7 +62,7 @@ async fn add_version(registry: &Registry<'_>, call: &Call, subject: &Subject) ->
             // The registry changed after the checks, so repeat them. This happens only if the client of an earlier
             // change disconnected, which released the writer lock while that change was still in flight.
             Outcome::Stale => {}
-            _ => return Err(Unavailable::unexpected_reply("Outcome::Registered").into()),
+            _ => return Err(RegistryError::store(Unavailable::unexpected_reply("Outcome::Registered"))),
         }
     }
 }
@@ -203,6 +203,6 @@ pub(super) async fn delete_version(
 async fn delete(registry: &Registry<'_>, change: Change) -> Result<Vec<i32>, RegistryError> {
     match registry.change(change).await? {
         Outcome::Deleted { versions } => Ok(versions),
-        _ => Err(Unavailable::unexpected_reply("Outcome::Deleted").into()),
+        _ => Err(RegistryError::store(Unavailable::unexpected_reply("Outcome::Deleted"))),
     }
 }

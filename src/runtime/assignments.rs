@@ -19,10 +19,10 @@ use streamkeeper_state::coordinator::{self, AssignmentTask, Assignors, Computed,
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
-use super::{Handle, Input};
+use super::{Extension, Handle, Input};
 
 /// Maximum number of assignments waiting for a thread.
-pub(super) const QUEUED_MAX: usize = 64;
+pub const QUEUED_MAX: usize = 64;
 /// Maximum number of threads per assignor.
 const THREADS_MAX: usize = 16;
 /// The default size of a thread's stack, all of which counts toward `ulimit -d`.
@@ -31,8 +31,8 @@ const STACK_BYTES: usize = 2 << 20;
 type Outcome = Result<Computed, String>;
 
 /// Runs until `stop` is cancelled or the runtime has stopped.
-pub(super) async fn run(
-    handle: Handle,
+pub async fn run<X: Extension>(
+    handle: Handle<X>,
     assignors: Assignors,
     mut tasks: mpsc::Receiver<AssignmentTask>,
     stop: CancellationToken,

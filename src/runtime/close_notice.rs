@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use streamkeeper_state::ConnectionId;
 use tokio_util::sync::CancellationToken;
 
-use crate::{Handle, Input};
+use crate::{Extension, Handle, Input};
 
 pub fn next_connection_id() -> ConnectionId {
     static NEXT: AtomicU64 = AtomicU64::new(0);
@@ -13,18 +13,18 @@ pub fn next_connection_id() -> ConnectionId {
 }
 
 /// Submits an input when it is dropped.
-pub struct CloseNotice {
-    input: Option<Box<dyn FnOnce() -> Input + Send + Sync>>,
-    handle: Handle,
+pub struct CloseNotice<X: Extension> {
+    input: Option<Box<dyn FnOnce() -> Input<X> + Send + Sync>>,
+    handle: Handle<X>,
     /// Cancelled when the server stops.
     stop: CancellationToken,
 }
 
-impl CloseNotice {
+impl<X: Extension> CloseNotice<X> {
     pub fn new(
-        handle: &Handle,
+        handle: &Handle<X>,
         stop: &CancellationToken,
-        input: impl FnOnce() -> Input + Send + Sync + 'static,
+        input: impl FnOnce() -> Input<X> + Send + Sync + 'static,
     ) -> Self {
         Self { input: Some(Box::new(input)), handle: handle.clone(), stop: stop.clone() }
     }
@@ -34,7 +34,7 @@ impl CloseNotice {
     }
 }
 
-impl Drop for CloseNotice {
+impl<X: Extension> Drop for CloseNotice<X> {
     fn drop(&mut self) {
         let Some(input) = self.input.take() else { return };
         // A shutdown is not the client's failure. It must not count as a failed delivery of acquired records.

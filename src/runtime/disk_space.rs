@@ -20,6 +20,7 @@ use parking_lot::Mutex;
 use streamkeeper_storage::disk::{Disk, Volume};
 use tokio::sync::watch;
 
+use crate::Extension;
 use crate::engine::Engine;
 use crate::metrics::Metrics;
 
@@ -41,7 +42,7 @@ pub struct LowDiskSpace {
     /// The space that must stay free.
     pub(crate) floor_bytes: u64,
     /// Whether half of `disk.free.min.bytes` is used up too. The rest is kept for deletions.
-    pub(crate) is_half_used: bool,
+    pub is_half_used: bool,
 }
 
 impl fmt::Display for LowDiskSpace {
@@ -74,14 +75,14 @@ pub fn default_floor_bytes(total_bytes: u64) -> u64 {
 
 /// What the requests that are accepted on a nearly full disk can write to.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Workload {
+pub struct Workload {
     partitions: u64,
     /// The partitions of all open transactions.
     transaction_partitions: u64,
 }
 
 impl Workload {
-    pub(crate) fn of(engine: &Engine) -> Self {
+    pub(crate) fn of<X: Extension>(engine: &Engine<X>) -> Self {
         let counts = engine.image().topics.values().map(|topic| u64::from(topic.partition_count.unsigned_abs()));
         Self { partitions: counts.sum(), transaction_partitions: engine.transactions.hard.partition_count() as u64 }
     }
@@ -184,17 +185,17 @@ impl DiskMonitor {
     }
 
     /// A receiver whose value is `Some` while the disk is nearly full.
-    pub(crate) fn low_disk_space(&self) -> watch::Receiver<Option<LowDiskSpace>> {
+    pub fn low_disk_space(&self) -> watch::Receiver<Option<LowDiskSpace>> {
         self.low_disk_space.subscribe()
     }
 
     /// Whether the disk is nearly full.
-    pub(crate) fn is_below_floor(&self) -> bool {
+    pub fn is_below_floor(&self) -> bool {
         self.low_disk_space.borrow().is_some()
     }
 
     /// Whether free space is near or below the floor, so that tasks that free space should run now.
-    pub(crate) fn is_near_floor(&self) -> bool {
+    pub fn is_near_floor(&self) -> bool {
         self.is_near_floor.load(Ordering::Acquire)
     }
 
@@ -209,7 +210,7 @@ impl DiskMonitor {
     }
 
     /// Completes once free space is so close to the floor that writes are about to be rejected.
-    pub(crate) async fn wait_until_critical(&self) {
+    pub async fn wait_until_critical(&self) {
         let mut polls = self.near_floor_polls();
         while polls.changed().await.is_ok() {
             let floor_bytes = self.floor_bytes();
@@ -236,7 +237,7 @@ impl DiskMonitor {
 
     /// How many bytes can be written before half of `disk.free.min.bytes` is used up. The rest is reserved for the
     /// journal, checkpoints and the next startup.
-    pub(crate) fn spare_bytes(&self) -> u64 {
+    pub fn spare_bytes(&self) -> u64 {
         self.usable_bytes().saturating_sub(self.reserved_bytes.load(Ordering::Acquire))
     }
 
@@ -249,7 +250,7 @@ impl DiskMonitor {
         Some(LowDiskSpace { usable_bytes: self.usable_bytes().saturating_sub(bytes), floor_bytes, is_half_used: false })
     }
 
-    pub(crate) fn metrics(&self) -> &Metrics {
+    pub fn metrics(&self) -> &Metrics {
         &self.metrics
     }
 

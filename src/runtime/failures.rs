@@ -1,13 +1,11 @@
 //! The runtime's status, and the errors that fail a request, prevent the runtime from starting or force it to stop.
 
+use std::error::Error;
 use std::fmt;
 use std::path::PathBuf;
 
-use streamkeeper_base::types::{ClusterId, ErrorCode, TopicName};
-use streamkeeper_state::registry::RegistryError;
-use streamkeeper_storage::disk::shell_path;
+use streamkeeper_base::types::{ClusterId, ErrorCode};
 use streamkeeper_storage::journal::JournalError;
-use streamkeeper_storage::log::LogError;
 use streamkeeper_storage::store::StoreError;
 
 use super::disk_space::LowDiskSpace;
@@ -32,6 +30,10 @@ impl Failure {
         Self(format!("internal error: the {task} panicked; please report this bug"))
     }
 
+    pub fn logs(error: impl fmt::Display) -> Self {
+        Self(format!("partition logs: {error}"))
+    }
+
     pub(super) fn data_dir(error: &StoreError) -> Self {
         Self(format!("data directory: {error}"))
     }
@@ -44,12 +46,6 @@ impl Failure {
 impl From<JournalError> for Failure {
     fn from(error: JournalError) -> Self {
         Self(format!("journal: {error}"))
-    }
-}
-
-impl From<LogError> for Failure {
-    fn from(error: LogError) -> Self {
-        Self(format!("partition logs: {error}"))
     }
 }
 
@@ -127,8 +123,9 @@ pub(super) enum OpenFailure {
     Store(#[from] StoreError),
     #[error(transparent)]
     Journal(#[from] JournalError),
+    /// An error of the extension.
     #[error(transparent)]
-    Log(#[from] LogError),
+    Other(Box<dyn Error + Send + Sync>),
     /// `cluster.id` names another cluster than the data directory's.
     #[error(
         "cluster.id is {configured}, but the data in {} belongs to cluster {stored}. Use the right data directory, set \
@@ -136,26 +133,17 @@ pub(super) enum OpenFailure {
         dir.display()
     )]
     OtherCluster { dir: PathBuf, stored: ClusterId, configured: String },
-    /// Only the partition logs are left.
-    #[error(
-        "{} contains partition logs, but there is no journal file and the KV store is missing or empty. Put the \
-         directories `journal` and `state` back, or restore the data directory from a backup. To start without the \
-         data, use an empty or new data directory",
-        logs_dir.display()
-    )]
-    OrphanedLogs { logs_dir: PathBuf },
-    /// A partition log is too corrupt to open.
-    #[error(
-        "{cause}. If there is no backup, run `streamkeeper repair {} --give-up {topic}-{partition}` to discard \
-         the unreadable records",
-        shell_path(data_dir)
-    )]
-    CorruptLog { cause: LogError, data_dir: PathBuf, topic: TopicName, partition: i32 },
 }
 
 impl OpenError {
+    #[doc(hidden)]
+    pub fn other(error: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
+        Self(OpenFailure::Other(error.into()))
+    }
+
     /// The path at which an I/O operation of the KV store failed.
-    pub(crate) fn store_path(&self) -> Option<&PathBuf> {
+    #[doc(hidden)]
+    pub fn store_path(&self) -> Option<&PathBuf> {
         if let OpenFailure::Store(StoreError::Io { path, .. }) = &self.0 { Some(path) } else { None }
     }
 }
@@ -163,12 +151,5 @@ impl OpenError {
 impl<E: Into<OpenFailure>> From<E> for OpenError {
     fn from(error: E) -> Self {
         Self(error.into())
-    }
-}
-
-impl From<Unavailable> for RegistryError {
-    fn from(reason: Unavailable) -> Self {
-        const STORE_ERROR: u16 = 50001;
-        Self::new(STORE_ERROR, format!("Error in the backend data store: {reason}"))
     }
 }

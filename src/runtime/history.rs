@@ -13,8 +13,8 @@ use std::time::UNIX_EPOCH;
 use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use streamkeeper_base::clock::Clock;
 use streamkeeper_base::types::TimestampMs;
+use streamkeeper_platform::clock::Clock;
 use streamkeeper_storage::disk::{Disk, RealDisk, private};
 use tokio::sync::broadcast;
 
@@ -116,8 +116,12 @@ pub struct History {
 }
 
 impl History {
-    /// Records a startup. A runtime that replaces the data, as in a test reset, starts a new history.
-    /// `is_held` says whether the retention hold of a restore is in effect.
+    /// Deletes the history, for a runtime that replaces the data, as in a test reset.
+    pub(crate) fn clear(data_dir: &Path) {
+        let _ = fs::remove_dir_all(data_dir.join(DIR));
+    }
+
+    /// Records a startup. `is_held` says whether the retention hold of a restore is in effect.
     pub(crate) fn start(options: &Options, was_rebuilt: bool, is_held: bool) -> Self {
         let history = Self {
             dir: options.data_dir.join(DIR),
@@ -127,9 +131,6 @@ impl History {
             has_failed: AtomicBool::default(),
             subscribers: OnceLock::new(),
         };
-        if options.predecessor.is_some() {
-            let _ = fs::remove_dir_all(&history.dir);
-        }
         let running_file = history.dir.join(RUNNING_FILE);
         let has_crashed = running_file.exists();
         if has_crashed {

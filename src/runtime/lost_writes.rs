@@ -6,21 +6,17 @@
 //! A marker file distinguishes a power loss from a kill, because fencing producers after a kill would leave the outcome
 //! of their last commit unknown.
 
-use streamkeeper_base::types::{Lsn, TopicPartition};
+use streamkeeper_base::types::Lsn;
 use streamkeeper_state::transactions::{self, TimerKey};
-use streamkeeper_state::{metadata, partitions, registry};
 use streamkeeper_storage::store::{LastRun, LossMarker, StoreError, import_progress, origin, retention_hold};
 use tracing::subscriber::{NoSubscriber, with_default};
 
-use super::recovery::loader::Recovered;
-use super::{Durability, Input, OpenError, Options};
-
-/// Keeps a journal entry far below its size limit.
-const PARTITIONS_PER_ENTRY: usize = 1_000;
+use super::recovery::Recovered;
+use super::{Durability, Extension, Input, OpenError, Options};
 
 /// Where data that may lack acknowledged changes comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum DataOrigin {
+pub enum DataOrigin {
     /// The previous run in this data directory.
     PreviousRun,
     /// A backup, a copy, or a directory whose latest changes were discarded.
@@ -29,7 +25,7 @@ pub(super) enum DataOrigin {
     Dump,
 }
 
-impl Recovered {
+impl<X: Extension> Recovered<X> {
     /// If the data directory is a copy, marks it as rolled back and holds retention, as a restore does.
     pub(super) fn check_for_copy(&self, options: &Options) -> Result<(), OpenError> {
         let dir = &options.data_dir;
@@ -42,7 +38,7 @@ impl Recovered {
     }
 
     /// Takes the precautions if the previous run may have lost writes, and sets up the [`LossMarker`] for this run.
-    pub(super) fn check_for_lost_writes(&mut self, options: &Options) -> Result<(), OpenError> {
+    pub fn check_for_lost_writes(&mut self, options: &Options) -> Result<(), OpenError> {
         // A journal always keeps its newest entry. If the journal is blank although the KV store has a checkpoint, the
         // store comes from a dump or an import, or has outlived its journal.
         let is_journal_new = self.journal.is_blank() && self.checkpoint_lsn > Lsn(0);
@@ -84,30 +80,12 @@ impl Recovered {
 
     /// Journals the precautions, without syncing them. Returns the number of transactions that it aborted.
     ///
-    /// - A new leader epoch begins at the end of each partition, so that consumers notice the truncation.
-    /// - Open transactions are aborted, and all transactional producers are fenced. Any of them may be in a transaction
-    ///   that has lost writes or even its beginning, so a commit would make a part of a transaction visible.
-    /// - The schema ids that may have been allocated are skipped, because serializers have cached them.
+    /// Open transactions are aborted, and all transactional producers are fenced. Any of them may be in a transaction
+    /// that has lost writes or even its beginning, so a commit would make a part of a transaction visible.
     ///
     /// The caller must have skipped the producer ids, because an abort allocates one if the epoch is exhausted.
-    pub(super) fn guard_against_lost_writes(&mut self, origin: DataOrigin) -> Result<usize, OpenError> {
-        let is_rollback = origin != DataOrigin::PreviousRun;
-        self.step(Input::Metadata(metadata::Input::BeginLeaderEpoch { last_seen: 0, is_rollback }))?;
-        let topics = self.engine.image().topics.values();
-        let all: Vec<_> = topics
-            .flat_map(|topic| {
-                (0..topic.partition_count).map(|partition| TopicPartition { topic_id: topic.id, partition })
-            })
-            .collect();
-        for chunk in all.chunks(PARTITIONS_PER_ENTRY) {
-            self.step(Input::Partitions(partitions::Input::MarkRollback(chunk.to_vec())))?;
-        }
-
-        let skip = match origin {
-            DataOrigin::PreviousRun => registry::Input::SkipIds,
-            DataOrigin::Restored | DataOrigin::Dump => registry::Input::SkipIdsAfterRestore,
-        };
-        self.step(Input::Registry(skip))?;
+    pub fn guard_against_lost_writes(&mut self, origin: DataOrigin) -> Result<usize, OpenError> {
+        X::guard_against_lost_writes(self, origin)?;
 
         let open =
             if origin == DataOrigin::Dump { Vec::new() } else { self.engine.transactions.hard.open_transactions() };

@@ -3,11 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use streamkeeper_base::clock::Clock;
 use streamkeeper_base::config::{self, Config};
-use streamkeeper_base::types::{ProducerId, random_seed};
+use streamkeeper_base::types::random_seed;
+use streamkeeper_platform::clock::Clock;
 use streamkeeper_state::coordinator::Assignors;
-use streamkeeper_state::registry::RegistryImage;
 use streamkeeper_storage::disk::RealDisk;
 use streamkeeper_storage::store::StoreError;
 
@@ -34,7 +33,7 @@ impl Durability {
     }
 
     /// The host's file system, with or without syncs.
-    pub(super) const fn disk(self) -> RealDisk {
+    pub const fn disk(self) -> RealDisk {
         match self {
             Self::Synced | Self::Relaxed => RealDisk::new(),
             Self::Ephemeral => RealDisk::without_sync(),
@@ -61,13 +60,11 @@ pub struct Options {
     pub seed: u64,
     pub metrics: Arc<Metrics>,
     pub assignors: Assignors,
-    /// Set if this runtime replaces another one in the same broker without keeping its data, as after a test reset.
-    pub predecessor: Option<PredecessorState>,
 }
 
 impl Options {
     /// The options for a command that loads a data directory without starting the runtime.
-    pub(super) fn offline(data_dir: &Path) -> Result<Self, StoreError> {
+    pub fn offline(data_dir: &Path) -> Result<Self, StoreError> {
         Ok(Self {
             data_dir: data_dir.to_owned(),
             durability: Durability::Synced,
@@ -76,20 +73,8 @@ impl Options {
             seed: random_seed(),
             metrics: Arc::new(Metrics::new().map_err(|error| StoreError::Visitor(Box::new(error)))?),
             assignors: Assignors::default(),
-            predecessor: None,
         })
     }
-}
-
-/// The state that clients may remember from the predecessor.
-#[derive(Clone, Debug)]
-pub struct PredecessorState {
-    /// The last leader epoch.
-    pub leader_epoch: i32,
-    /// All producer ids that the predecessor assigned are below this id.
-    pub producer_ids_below: ProducerId,
-    /// The schemas, whose ids serializers have cached.
-    pub registry: Arc<RegistryImage>,
 }
 
 /// A summary of the state loaded at startup.

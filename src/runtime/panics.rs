@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use futures_util::FutureExt;
-use streamkeeper_base::line_queue::STDERR;
+use streamkeeper_platform::line_queue::STDERR;
 use tokio::sync::watch;
 
 use super::{Failure, Status};
@@ -30,7 +30,7 @@ pub(super) fn spawn_task(
 }
 
 /// Spawns a thread whose panic fails the runtime. The thread holds `dir_lock` until `work` has ended.
-pub(super) fn spawn_thread(
+pub fn spawn_thread(
     name: &'static str,
     status: &watch::Sender<Status>,
     dir_lock: &Arc<impl Send + Sync + 'static>,

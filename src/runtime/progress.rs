@@ -6,9 +6,9 @@ use streamkeeper_base::types::Lsn;
 
 /// The journal positions that the sequencer, the committer and the checkpointer share.
 #[derive(Debug)]
-pub(super) struct Progress {
+pub struct Progress {
     /// Everything up to this LSN is durable.
-    pub(super) durable_lsn: AtomicU64,
+    pub durable_lsn: AtomicU64,
     /// Everything up to this LSN is in the KV store.
     pub(super) stored_lsn: AtomicU64,
     /// The journal files up to this LSN have been recycled.
@@ -19,7 +19,7 @@ pub(super) struct Progress {
 
 impl Progress {
     /// The initial positions after a load that ended at `last_lsn`.
-    pub(super) fn new(last_lsn: Lsn) -> Self {
+    pub fn new(last_lsn: Lsn) -> Self {
         Self {
             durable_lsn: AtomicU64::new(last_lsn.0),
             stored_lsn: AtomicU64::new(0),

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use streamkeeper_base::memory::{StateKind, StateShare};
 
 use super::engine::Engine;
+use crate::Extension;
 use crate::metrics::Metrics;
 
 #[derive(Default)]
@@ -19,7 +20,7 @@ pub(super) struct StateMonitor {
 }
 
 impl StateMonitor {
-    pub(super) fn update(&mut self, engine: &Engine, metrics: &Metrics) {
+    pub(super) fn update<X: Extension>(&mut self, engine: &Engine<X>, metrics: &Metrics) {
         let count = engine.coordinator().group_count();
         let max = usize::try_from(engine.env.config.max_groups).unwrap_or(0);
         if count >= max && !self.has_warned_of_groups {

@@ -8,7 +8,7 @@ use std::sync::atomic::AtomicU32;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use streamkeeper_base::memory::{Flow, Lane, Pool, Reservation, WEIGHT_MIN};
+use streamkeeper_platform::budget::{Flow, Lane, Pool, Reservation, WEIGHT_MIN};
 use streamkeeper_protocol::ApiKey;
 use streamkeeper_protocol::apis::{Membership, Payload};
 use streamkeeper_state::ConnectionId;
@@ -97,7 +97,7 @@ impl Turn {
     }
 
     /// Records the time of the request's last input.
-    pub(super) fn record(&self, elapsed: Duration) {
+    pub fn record(&self, elapsed: Duration) {
         self.measurements.record(self.indexes, elapsed.saturating_mul(self.input_count));
     }
 
@@ -107,7 +107,7 @@ impl Turn {
     }
 
     #[cfg(any(test, feature = "test-support"))]
-    pub(super) fn released(self) -> Self {
+    pub fn released(self) -> Self {
         Self { permit: None, ..self }
     }
 }

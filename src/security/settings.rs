@@ -1,15 +1,13 @@
 //! Looks up the security settings of one listener or client, and reads the files that they refer to.
 
+use percent_encoding::percent_decode_str;
+use rustls::pki_types::UnixTime;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
-
-use percent_encoding::percent_decode_str;
-use rustls::pki_types::UnixTime;
 use streamkeeper_base::config::{Config, ConfigError, list_elements, security_key, unicode_text};
-use streamkeeper_base::platform;
 
 /// The maximum size of a file that a setting refers to. For comparison, a bundle of all public CAs is about 300 KiB.
 const FILE_BYTES_MAX: u64 = 16 * 1024 * 1024;
@@ -231,7 +229,7 @@ impl Settings {
 /// The path in a `file:` URL.
 pub fn file_of_url(url: &str) -> Option<PathBuf> {
     let path = url.strip_prefix("file://").or_else(|| url.strip_prefix("file:"))?;
-    Some(platform::fs::path_from_url(&percent_decode_str(path).decode_utf8_lossy()))
+    Some(streamkeeper_platform::fs::path_from_url(&percent_decode_str(path).decode_utf8_lossy()))
 }
 
 /// Reads a small file as trimmed text.
@@ -248,7 +246,7 @@ fn read(path: &Path) -> io::Result<Vec<u8>> {
 }
 
 fn stamp(path: &Path) -> FileStamp {
-    fs::metadata(path).ok().map(|metadata| platform::fs::change_stamp(&metadata))
+    fs::metadata(path).ok().map(|metadata| streamkeeper_platform::fs::change_stamp(&metadata))
 }
 
 #[cfg(test)]

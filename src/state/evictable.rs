@@ -28,7 +28,7 @@ pub(crate) enum Activity {
 
 /// The size and age of each entry. The owner keeps the entries themselves.
 #[derive(Debug)]
-pub(crate) struct Evictable<K> {
+pub struct Evictable<K> {
     entries: BTreeMap<K, Entry>,
     /// No class is empty.
     classes: BTreeMap<(Activity, u32), SizeClass<K>>,
@@ -60,7 +60,7 @@ impl<K> Default for Evictable<K> {
 
 impl<K: Ord + Clone> Evictable<K> {
     /// Adds or updates an entry, which becomes the newest idle one.
-    pub(crate) fn set(&mut self, key: K, bytes: usize) {
+    pub fn set(&mut self, key: K, bytes: usize) {
         self.insert(key, Activity::Idle, bytes + ENTRY_OVERHEAD_BYTES, None);
     }
 
@@ -88,7 +88,7 @@ impl<K: Ord + Clone> Evictable<K> {
         self.entries.insert(key, entry);
     }
 
-    pub(crate) fn remove(&mut self, key: &K) {
+    pub fn remove(&mut self, key: &K) {
         let Some(entry) = self.entries.remove(key) else { return };
         let class = self.classes.get_mut(&entry.class).expect("every entry is in its class");
         class.bytes -= entry.bytes;
@@ -100,7 +100,7 @@ impl<K: Ord + Clone> Evictable<K> {
     }
 
     /// Removes and returns an entry if the total exceeds `bytes_max`.
-    pub(crate) fn pop_excess(&mut self, bytes_max: usize) -> Option<K> {
+    pub fn pop_excess(&mut self, bytes_max: usize) -> Option<K> {
         self.pop_excess_at(bytes_max, TimestampMs(i64::MAX))
     }
 
@@ -122,11 +122,11 @@ impl<K: Ord + Clone> Evictable<K> {
         Some(key)
     }
 
-    pub(crate) const fn bytes(&self) -> usize {
+    pub const fn bytes(&self) -> usize {
         self.bytes
     }
 
-    pub(crate) fn contains<Q: Ord + ?Sized>(&self, key: &Q) -> bool
+    pub fn contains<Q: Ord + ?Sized>(&self, key: &Q) -> bool
     where
         K: Borrow<Q>,
     {
@@ -134,7 +134,7 @@ impl<K: Ord + Clone> Evictable<K> {
     }
 
     /// The keys, in their own order.
-    pub(crate) fn keys(&self) -> impl Iterator<Item = &K> {
+    pub fn keys(&self) -> impl Iterator<Item = &K> {
         self.entries.keys()
     }
 }

@@ -1,4 +1,4 @@
-//! The broker's deterministic state machines, and the contract that they implement.
+//! The coordinator's deterministic state machines, and the contract that they implement.
 //!
 //! # Contract
 //!
@@ -13,27 +13,21 @@
 //!   everything they depend on is durable.
 //! - State machines do not call each other. The engine in `runtime` turns the effects of one into inputs of another.
 //!
-//! # The seven state machines
+//! # The state machines
 //!
 //! - `coordinator`: classic, consumer, share and streams groups, and their committed offsets.
 //! - `metadata`: topics and dynamic configs.
-//! - `partitions`: each partition's log start offset, log end offset and producer state.
-//! - `share_partitions`: the delivery state of records in share groups.
 //! - `transactions`: producer ids and transactions.
-//! - `access`: ACLs, SCRAM credentials and client quotas.
-//! - `registry`: the schema registry's schemas, subjects and settings.
+//!
+//! `streamkeeper_cluster` has those that only a broker needs.
 
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "not a public API")]
 
-pub mod access;
 pub mod coordinator;
 mod evictable;
 mod limits;
 pub mod metadata;
-pub mod partitions;
-pub mod registry;
 mod replies;
-pub mod share_partitions;
 pub mod stored;
 mod timers;
 pub mod transactions;
@@ -41,9 +35,9 @@ pub mod transactions;
 use std::fmt;
 use std::sync::Arc;
 
-pub(crate) use evictable::{Activity, Evictable};
-pub(crate) use limits::Allowance;
-pub use limits::Limits;
+pub(crate) use evictable::Activity;
+pub use evictable::Evictable;
+pub use limits::{Allowance, Limits};
 pub(crate) use replies::Caller;
 pub use replies::CheckedResponse;
 pub use stored::StoredSize;
@@ -127,7 +121,7 @@ impl Env {
     }
 
     /// The share of `memory.state.bytes` for a kind of state that takes `used_bytes` now.
-    pub(crate) fn state_share(&self, kind: StateKind, used_bytes: usize) -> StateShare {
+    pub fn state_share(&self, kind: StateKind, used_bytes: usize) -> StateShare {
         let configured = self.config.memory_state_bytes.map(|bytes| usize::try_from(bytes).unwrap_or(usize::MAX));
         let Limits { state_bytes, state_bytes_max, .. } = self.limits;
         StateShare::new(kind, used_bytes, configured.map_or(state_bytes, |bytes| bytes.min(state_bytes_max)))
@@ -140,7 +134,7 @@ impl Env {
     }
 
     /// The time that decides whether data is old enough to be deleted.
-    pub(crate) fn expiry_time(&self) -> ExpiryTime {
+    pub fn expiry_time(&self) -> ExpiryTime {
         ExpiryTime { wall: self.wall(), skips: self.skips }
     }
 

@@ -57,7 +57,7 @@ impl Limits {
     }
 
     /// Whether one request may write `records`.
-    pub(crate) fn fits<R: StoredSize>(self, records: &[R]) -> bool {
+    pub fn fits<R: StoredSize>(self, records: &[R]) -> bool {
         let mut allowance = self.decision();
         records.iter().all(|record| allowance.spend(record.stored_bytes()))
     }

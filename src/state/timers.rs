@@ -96,7 +96,7 @@ impl<K: Ord + Clone> Timers<K> {
     }
 
     /// The number of armed timers.
-    #[cfg(test)]
+    #[cfg(any(test, feature = "test-support"))]
     #[must_use]
     pub fn len(&self) -> usize {
         self.by_key.len()

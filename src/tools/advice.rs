@@ -2,10 +2,10 @@
 
 use std::io;
 
-use streamkeeper_base::platform::net::is_closed_by_peer;
 use streamkeeper_base::types::ErrorCode;
 use streamkeeper_client::ClientError;
 use streamkeeper_client::admin::{AdminError, Subject};
+use streamkeeper_platform::net::is_closed_by_peer;
 
 use super::exceptions::message;
 

@@ -3,8 +3,8 @@
 use std::process::ExitCode;
 
 use futures_util::FutureExt;
-use streamkeeper_base::clock::Clock;
 use streamkeeper_client::admin::Admin;
+use streamkeeper_platform::clock::Clock;
 use tokio::runtime::{Builder, Runtime};
 
 use super::client_properties::ClientKind;

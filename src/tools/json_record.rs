@@ -333,8 +333,8 @@ fn from_base64(text: &str) -> Option<Vec<u8>> {
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_batch::{BatchBuilder, BatchHeader, NewRecord, RecordIter, TimestampType, records};
     use streamkeeper_client::admin::TopicPartition;
-    use streamkeeper_protocol::batch::{BatchBuilder, BatchHeader, NewRecord, RecordIter, TimestampType, records};
 
     use super::*;
 

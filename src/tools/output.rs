@@ -15,8 +15,8 @@ use std::process::ExitCode;
 use std::rc::Rc;
 
 use serde_json::Value;
-use streamkeeper_base::stdout;
 use streamkeeper_base::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable, printable_json, printable_lines};
+use streamkeeper_platform::stdout;
 
 use super::error::{Failure, ToolError};
 use super::spec::Name;

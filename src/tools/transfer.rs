@@ -5,9 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
-use streamkeeper_base::signals::until_signal;
 use streamkeeper_base::types::CollectMap;
 use streamkeeper_client::admin::{Admin, CommittedOffset, OffsetChange, Offsets, TopicPartition};
+use streamkeeper_platform::stop_signals::until_signal;
 
 use super::command::Session;
 use super::common_options::{GROUP, TOPIC};

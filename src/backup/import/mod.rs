@@ -10,12 +10,12 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use serde::Serialize;
-use streamkeeper_base::clock::Clock;
 use streamkeeper_base::config::{Config, TopicConfig};
-use streamkeeper_base::progress;
 use streamkeeper_base::types::{self, CollectMap, Offset, TimestampMs, TopicId};
 use streamkeeper_client::admin::Admin;
-use streamkeeper_runtime::offline::{CopiedLog, Import, OfflineError};
+use streamkeeper_node::offline::{CopiedLog, Import, OfflineError};
+use streamkeeper_platform::clock::Clock;
+use streamkeeper_platform::progress;
 
 use self::catalog::Catalog;
 pub use self::records::Copied;

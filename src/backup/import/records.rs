@@ -7,11 +7,11 @@ use std::time::Duration;
 use indicatif::ProgressBar;
 use serde::Serialize;
 use streamkeeper_base::types::{self, CollectMap, ErrorCode, Offset, TopicId};
+use streamkeeper_batch::{BatchError, split};
 use streamkeeper_client::admin::{Admin, FetchPosition, Isolation, TopicPartition};
 use streamkeeper_client::records::{BatchFilter, earliest_and_latest_offsets};
-use streamkeeper_protocol::batch::{BatchError, split};
+use streamkeeper_node::offline::Import;
 use streamkeeper_protocol::messages::fetch_response::PartitionData;
-use streamkeeper_runtime::offline::Import;
 
 use super::catalog::{Catalog, Log, is_deleted};
 use crate::{BackupError, rejected};

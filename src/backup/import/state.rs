@@ -9,6 +9,9 @@ use streamkeeper_client::admin::{
     AclEntry, CommittedOffset, ConfigResourceType, GroupType, ResourcePattern, TopicPartition, acl_creation,
     creatable_topic,
 };
+use streamkeeper_cluster::access;
+use streamkeeper_node::offline::NewState;
+use streamkeeper_node::{ClusterInput, Input, Unavailable};
 use streamkeeper_protocol::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
@@ -19,9 +22,7 @@ use streamkeeper_protocol::messages::{
     OffsetCommitRequest,
 };
 use streamkeeper_protocol::{Response, StrBytes, message};
-use streamkeeper_runtime::offline::NewState;
-use streamkeeper_runtime::{Input, Unavailable};
-use streamkeeper_state::{access, coordinator, metadata};
+use streamkeeper_state::{coordinator, metadata};
 
 use super::catalog::{Catalog, Configs, Topic};
 use crate::{BackupError, rejected};
@@ -179,6 +180,6 @@ fn set_start_offsets(
 
 fn create_acl(state: &mut NewState, resource: &ResourcePattern, entry: &AclEntry) -> Result<(), Refusal> {
     let creations = vec![acl_creation(resource, entry)];
-    let input = |context| Input::Access(access::Input::CreateAcls(context));
+    let input = |context| Input::Extension(ClusterInput::Access(access::Input::CreateAcls(context)));
     check(state.request(3, message!(CreateAclsRequest { creations: creations }), input)?)
 }

@@ -170,7 +170,7 @@ fn unreadable_sector_is_read_as_zeros() {
         fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> io::Result<()> {
             buffer.fill(7);
             if position < 8192 && position + buffer.len() as u64 > 4096 {
-                Err(io::Error::from_raw_os_error(streamkeeper_base::platform::fs::DEVICE_FAILED))
+                Err(io::Error::from_raw_os_error(streamkeeper_platform::fs::DEVICE_FAILED))
             } else {
                 Ok(())
             }

@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use streamkeeper_base::types::{ClusterId, Lsn, Offset, TimestampMs};
-use streamkeeper_protocol::batch::{BatchBuilder, NewRecord, set_base_offset, set_leader_epoch};
-use streamkeeper_runtime::backup::listing::{Listing, Origin};
+use streamkeeper_batch::{BatchBuilder, NewRecord, set_base_offset, set_leader_epoch};
+use streamkeeper_node::backup::listing::{Listing, Origin};
 use streamkeeper_storage::disk::sim::SimDisk;
 use streamkeeper_storage::disk::{Disk, OpenMode};
 
@@ -193,7 +193,7 @@ fn interrupted_backup_is_not_listed_and_harms_no_other() {
     ];
     let all = brokers.clone().map(|broker| broker.contents());
     for change in 1.. {
-        let disk = SimDisk::of(streamkeeper_base::platform::Os::Windows);
+        let disk = SimDisk::of(streamkeeper_platform::Os::Windows);
         let [mut first, mut second, mut third] = brokers.clone();
         first.back_up(&disk, OPTIONS).unwrap();
         second.back_up(&disk, OPTIONS).unwrap();
@@ -217,7 +217,7 @@ fn interrupted_backup_is_not_listed_and_harms_no_other() {
 fn batches_are_checked_in_pieces_of_any_size() {
     let bytes = segment(&["one", "", "two"]);
     for size in 1..bytes.len() {
-        let mut checker = streamkeeper_storage::log::BatchChecker::new(Some(Offset(0)));
+        let mut checker = streamkeeper_log::BatchChecker::new(Some(Offset(0)));
         bytes.chunks(size).for_each(|piece| checker.push(piece));
         assert!(checker.is_intact(), "pieces of {size}");
     }

@@ -224,8 +224,7 @@ fn every_clean_backup_stays_while_none_is_intact_and_the_broker_is_corrupt() {
 fn broker_whose_records_have_expired_is_accepted() {
     let disk = SimDisk::new();
     Broker::with("a", &[(FIRST, &["one"])]).back_up(&disk, OPTIONS).unwrap();
-    let topic_ids =
-        vec![streamkeeper_storage::log::SegmentFile::parse(FIRST).unwrap().partition().topic_id.to_string()];
+    let topic_ids = vec![streamkeeper_log::SegmentFile::parse(FIRST).unwrap().partition().topic_id.to_string()];
     Broker { run: "b", last_backup_ms: Some(20), topic_ids, ..Broker::default() }.back_up(&disk, OPTIONS).unwrap();
 }
 

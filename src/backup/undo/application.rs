@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use streamkeeper_base::config::RESTORE_UNFINISHED;
 use streamkeeper_base::types::printable::shell_quoted;
 use streamkeeper_client::admin::{Admin, ConfigResourceType, DescribeGroupsOptions, TopicDescription};
-use streamkeeper_runtime::StoredTopic;
+use streamkeeper_node::StoredTopic;
 use streamkeeper_tools::internal_topics::{self, Ownership, are_similar, is_named_internal};
 
 use super::{Backup, logs_of};

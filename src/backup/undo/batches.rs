@@ -1,8 +1,8 @@
 //! Encodes the records of a backup as batches that can be produced.
 
 use streamkeeper_base::types::Offset;
+use streamkeeper_batch::{BatchBuilder, Compression};
 use streamkeeper_client::records::Record;
-use streamkeeper_protocol::batch::{BatchBuilder, Compression};
 
 use crate::{BackupError, CommittedBatch};
 

@@ -1,9 +1,9 @@
 //! Checks a restore against the broker's limits and free disk space.
 
 use streamkeeper_client::admin::{Admin, OffsetChange};
+use streamkeeper_node::default_floor_bytes;
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::DescribeLogDirsRequest;
-use streamkeeper_runtime::default_floor_bytes;
 
 use super::batches::GROWTH_DIVISOR;
 use super::configs::Configs;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use streamkeeper_client::admin::{Admin, Isolation, TopicPartition};
 use streamkeeper_client::records::{ReadError, Record, RecordReader, earliest_and_latest_offsets};
-use streamkeeper_runtime::StoredTopic;
+use streamkeeper_node::StoredTopic;
 
 use super::survey::Survey;
 use super::{Backup, Logs};

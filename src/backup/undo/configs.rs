@@ -4,11 +4,11 @@
 
 use std::collections::BTreeMap;
 
-use streamkeeper_base::clock::{Clock, HOLD_MS};
 use streamkeeper_base::config::{NewTopic, RETENTION_HOLD, TOPIC_KEYS, keeps_more};
 use streamkeeper_base::types::CollectMap;
 use streamkeeper_client::admin::{Admin, ConfigResourceType, all};
-use streamkeeper_runtime::StoredTopic;
+use streamkeeper_node::StoredTopic;
+use streamkeeper_platform::clock::{Clock, HOLD_MS};
 
 use super::Backup;
 use super::survey::Survey;

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use streamkeeper_client::admin::{AclOperation, Admin, TopicPartition, all};
-use streamkeeper_runtime::StoredTopic;
+use streamkeeper_node::StoredTopic;
 
 use super::application::{Application, LiveTopics, block, is_blocked, is_original};
 use super::capacity::BrokerSettings;

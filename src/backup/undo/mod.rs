@@ -21,12 +21,12 @@ use std::ops::Range;
 use std::path::Path;
 
 use streamkeeper_base::config::did_you_mean;
-use streamkeeper_base::signals::until_signal;
 use streamkeeper_base::types::CollectMap;
 use streamkeeper_base::types::printable::printable;
 use streamkeeper_client::admin::{AclOperation, Admin, AdminError, Isolation, TopicDescription, TopicPartition};
 use streamkeeper_client::records::earliest_and_latest_offsets;
-use streamkeeper_runtime::{BackupContents, StoredTopic};
+use streamkeeper_node::{BackupContents, StoredTopic};
+use streamkeeper_platform::stop_signals::until_signal;
 use streamkeeper_storage::disk::shell_path;
 use streamkeeper_tools::advice::admin_error;
 use streamkeeper_tools::internal_topics::is_named_internal;

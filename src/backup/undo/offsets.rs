@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use streamkeeper_client::admin::{Admin, CommittedOffset, OffsetChange, OffsetChangeError, Offsets, TopicPartition};
-use streamkeeper_runtime::{StoredGroup, StoredTopic};
+use streamkeeper_node::{StoredGroup, StoredTopic};
 
 use super::capacity::BrokerSettings;
 use super::compare::compare;

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use streamkeeper_base::types::{Offset, ProducerEpoch, ProducerId};
+use streamkeeper_batch::{Attributes, BatchError, BatchHeader, Compression, add_to_sequence, assemble};
 use streamkeeper_client::admin::{Admin, TopicPartition, all};
 use streamkeeper_client::records::Record;
-use streamkeeper_protocol::batch::{Attributes, BatchError, BatchHeader, Compression, add_to_sequence, assemble};
-use streamkeeper_runtime::StoredTopic;
+use streamkeeper_node::StoredTopic;
 
 use super::Backup;
 use super::batches::{GROWTH_DIVISOR, build, encode};

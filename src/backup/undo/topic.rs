@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use streamkeeper_base::clock::HOLD_HOURS;
 use streamkeeper_base::config::RETENTION_HOLD;
 use streamkeeper_base::types::printable::shell_quoted;
 use streamkeeper_base::types::topic_names::is_internal;
 use streamkeeper_client::admin::{AclOperation, Admin, OffsetChangeError, TopicDescription, all};
-use streamkeeper_runtime::StoredTopic;
+use streamkeeper_node::StoredTopic;
+use streamkeeper_platform::clock::HOLD_HOURS;
 use streamkeeper_tools::internal_topics::is_named_internal;
 
 use super::application::Application;

@@ -15,7 +15,7 @@ use super::key::Bounds;
 use super::names::{is_broker_setting, is_security, unknown_setting};
 use super::security::IP_OVERRIDES;
 use super::table::{ClassName, Spelled, config_table};
-use crate::memory::{Budget, Share, process_limit};
+use crate::memory::Share;
 
 config_table! {
     /// The broker's startup configuration.
@@ -484,17 +484,6 @@ impl Config {
     #[doc(hidden)]
     pub const fn accepts_replication_factor(&self, replication_factor: i16) -> bool {
         replication_factor <= 1 || self.accept_any_replication_factor
-    }
-
-    /// Creates memory pools of the configured size.
-    #[doc(hidden)]
-    pub fn memory_budget(&self) -> Budget {
-        let positive = |bytes: i64| usize::try_from(bytes).ok().filter(|bytes| *bytes > 0);
-        Budget::new(
-            self.memory_budget_bytes.and_then(positive),
-            positive(self.queued_max_request_bytes),
-            process_limit(),
-        )
     }
 
     /// Lowers the default of `schema.registry.max.bytes` to fit the memory limit. An explicit setting is kept.

@@ -7,6 +7,7 @@ use std::fmt;
 use std::net::IpAddr;
 
 use super::{Config, ConfigError};
+use crate::host::host_name;
 
 /// A listener's host and port. Port 0 selects any free port.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,11 +83,6 @@ impl Address {
     pub fn is_everywhere(&self) -> bool {
         self.host.is_empty() || self.host.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified())
     }
-}
-
-/// The local host name, which is advertised for a listener that has no host.
-pub fn host_name() -> String {
-    crate::platform::process::host_name()
 }
 
 /// A listener's name and address.

@@ -71,7 +71,7 @@ pub use group::RESTORE_UNFINISHED;
 pub use images::{ImageSettings, Variables};
 pub use ip_limits::parse_ip_overrides;
 pub use key::list_elements;
-pub use listeners::{SecurityProtocol, host_name};
+pub use listeners::SecurityProtocol;
 pub use names::{broker_key, is_broker_setting, listener_key, unknown_setting};
 pub use new_user::parse_user;
 pub use properties::{read_properties, with_java_names};

@@ -1,22 +1,17 @@
 //! The limit on the size of a response: `max.response.bytes` and its defaults.
 
-use std::sync::LazyLock;
-
 use super::Config;
-use crate::memory::Budget;
+use crate::memory::Share;
 
 const RESPONSE_BYTES_DEFAULT: usize = 256 << 20;
 const LISTING_BYTES_DEFAULT: usize = 1 << 30;
 const ENTRY_BYTES_MAX: usize = 128 << 20;
 
-/// Maximum memory for one operation. It is derived from the process's memory limit, which is read only once.
-static OPERATION_BYTES_MAX: LazyLock<usize> = LazyLock::new(|| Budget::default().operation_bytes_max());
-
 /// Maximum total size of a response's entries (one per request item), excluding their strings and lists. A request that
 /// needs more is rejected before it is handled. The limit is at most half of an operation's memory, because the handler
 /// also needs memory for its own lists.
 pub fn response_entry_bytes_max() -> usize {
-    ENTRY_BYTES_MAX.min(*OPERATION_BYTES_MAX / 2)
+    ENTRY_BYTES_MAX.min(Share::OPERATION.bytes() / 2)
 }
 
 impl Config {
@@ -35,6 +30,6 @@ impl Config {
 
     fn response_limit_or(&self, default: usize) -> usize {
         let configured = self.max_response_bytes.and_then(|bytes| usize::try_from(bytes).ok());
-        configured.unwrap_or_else(|| default.min(*OPERATION_BYTES_MAX))
+        configured.unwrap_or_else(|| default.min(Share::OPERATION.bytes()))
     }
 }

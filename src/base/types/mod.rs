@@ -37,7 +37,7 @@ pub use metadata_image::{LEADER_EPOCH_MIN, MetadataImage, TopicImage};
 pub use numbers::{Lsn, Offset, ProducerEpoch, ProducerId, TimestampMs};
 pub use persistent::PersistentMap;
 pub use rng::{Rng, random_seed};
-pub use share::ShareProgress;
+pub use share::{ShareMeters, ShareProgress};
 
 /// A partition of a topic. It uses the topic id, so a re-created topic with the same name is a different topic.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]

@@ -23,3 +23,23 @@ pub struct ShareProgress {
     /// delivery of new records. Contains the member that holds that record and the time at which its lock expires.
     pub held_back_by: Option<(MemberId, TimestampMs)>,
 }
+
+/// Record counts over all share groups. `in_flight` is the number currently acquired, and the others are totals since
+/// startup.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ShareMeters {
+    pub in_flight: i64,
+    /// Acquired by a member, including redeliveries.
+    pub delivered: i64,
+    pub redelivered: i64,
+    pub accepted: i64,
+    /// Released by a member.
+    pub released: i64,
+    /// Released because the lock expired or the session closed.
+    pub expired: i64,
+    /// Rejected, or at the delivery count limit.
+    pub archived: i64,
+    pub dead_lettered: i64,
+    /// Archived without a dead letter, because the group's queue was disabled while they waited for one.
+    pub dead_letter_failed: i64,
+}

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use streamkeeper_base::config::{Config, ConfigError};
 use streamkeeper_base::types::MetadataImage;
-use streamkeeper_runtime::blocking::run_blocking;
-use streamkeeper_runtime::metrics::Metrics;
+use streamkeeper_node::blocking::run_blocking;
+use streamkeeper_node::metrics::Metrics;
 use streamkeeper_security::sasl::Mechanism;
 use streamkeeper_security::tls::{ClientAuth, ServerTls};
 use streamkeeper_security::{Reloadable, Settings};

@@ -6,14 +6,14 @@
 use std::future::poll_fn;
 
 use bytes::Bytes;
-use streamkeeper_base::memory::Purpose;
 use streamkeeper_base::types::Principal;
+use streamkeeper_node::metrics::{RequestMetrics, RequestTimer};
+use streamkeeper_node::work::{Outcome, Work};
+use streamkeeper_platform::budget::Purpose;
 use streamkeeper_protocol::apis::Header;
 use streamkeeper_protocol::errors::error_names;
 use streamkeeper_protocol::messages::SaslAuthenticateRequest;
 use streamkeeper_protocol::{ApiKey, Request, Response, WireError, message};
-use streamkeeper_runtime::metrics::{RequestMetrics, RequestTimer};
-use streamkeeper_runtime::work::{Outcome, Work};
 use streamkeeper_security::Stream;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep_until};

@@ -24,8 +24,8 @@ pub(super) use denial_log::DenialLog;
 use streamkeeper_base::config::response_entry_bytes_max;
 use streamkeeper_base::types::access::{CLUSTER_NAME, Operation, ResourceType};
 use streamkeeper_base::types::{Authorizer, ErrorCode, TopicId};
+use streamkeeper_node::work::{Outcome, Work};
 use streamkeeper_protocol::{Request, Response};
-use streamkeeper_runtime::work::{Outcome, Work};
 
 use super::context::Context;
 use super::{cost, offload};

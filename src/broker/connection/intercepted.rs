@@ -2,8 +2,8 @@
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use streamkeeper_node::work::Work;
 use streamkeeper_protocol::{ApiKey, Request, WireError};
-use streamkeeper_runtime::work::Work;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::{Connection, Starting};

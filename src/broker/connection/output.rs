@@ -5,7 +5,7 @@ use std::io::{self, IoSlice};
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
-use streamkeeper_base::memory::{Pool, Reservation};
+use streamkeeper_platform::budget::{Pool, Reservation};
 use streamkeeper_protocol::{Response, Segments, WireError};
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 

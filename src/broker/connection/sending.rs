@@ -11,7 +11,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use futures_util::future::select_all;
-use streamkeeper_base::memory::{Pool, Purpose, Reservation};
+use streamkeeper_platform::budget::{Pool, Purpose, Reservation};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 

@@ -2,13 +2,13 @@
 //! a change to a listener's TLS or SASL settings is first tried here.
 
 use streamkeeper_base::types::ErrorCode;
+use streamkeeper_node::work::Work;
+use streamkeeper_node::{Input, Slot};
 use streamkeeper_protocol::errors::{error_response, set_error_message};
 use streamkeeper_protocol::messages::{
     AlterConfigsRequest, AlterConfigsResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
 };
 use streamkeeper_protocol::{Request, Response};
-use streamkeeper_runtime::work::Work;
-use streamkeeper_runtime::{Input, Slot};
 use streamkeeper_state::metadata::{Input as Metadata, config_resource};
 
 use crate::context::Context;

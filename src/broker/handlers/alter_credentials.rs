@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 
 use streamkeeper_base::types::access::scram_keys::salted_password;
 use streamkeeper_base::types::{ErrorCode, ScramMechanism};
+use streamkeeper_cluster::access::{ITERATIONS, Input as Access};
+use streamkeeper_node::work::Work;
+use streamkeeper_node::{ClusterInput, Input, Slot};
 use streamkeeper_protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
 use streamkeeper_protocol::messages::{AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse};
 use streamkeeper_protocol::{Response, message};
-use streamkeeper_runtime::work::Work;
-use streamkeeper_runtime::{Input, Slot};
-use streamkeeper_state::access::{ITERATIONS, Input as Access};
 
 use crate::context::Context;
 
@@ -47,7 +47,9 @@ pub(crate) fn submit(
     request.deletions.retain(|deletion| !rejected.contains_key(deletion.name.as_str()));
     request.upsertions.retain(|upsertion| !rejected.contains_key(upsertion.name.as_str()));
 
-    let pending = slot.submit(|to| Input::Access(Access::AlterUserScramCredentials(context.wrap(to, request))));
+    let pending = slot.submit(|to| {
+        Input::Extension(ClusterInput::Access(Access::AlterUserScramCredentials(context.wrap(to, request))))
+    });
     if rejected.is_empty() {
         return Work::Submitted(pending);
     }

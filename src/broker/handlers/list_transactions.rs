@@ -1,11 +1,11 @@
 //! `ListTransactions`: matches a regex on a blocking thread if it is too slow for the sequencer.
 
 use streamkeeper_base::types::ErrorCode;
+use streamkeeper_node::work::Work;
+use streamkeeper_node::{Input, Pending, Slot};
 use streamkeeper_protocol::Response;
 use streamkeeper_protocol::messages::{ListTransactionsRequest, ListTransactionsResponse};
 use streamkeeper_protocol::re2::{self, Subject};
-use streamkeeper_runtime::work::Work;
-use streamkeeper_runtime::{Input, Pending, Slot};
 use streamkeeper_state::transactions::Input as Transactions;
 
 use crate::context::Context;

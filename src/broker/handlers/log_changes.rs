@@ -1,6 +1,6 @@
 //! Waits for watched logs to change, for the long polls of Fetch and `ShareFetch`.
 
-use streamkeeper_storage::log::Watcher;
+use streamkeeper_log::Watcher;
 
 /// Waits until `watcher` has a token to take.
 pub(super) async fn any_change(watcher: &Watcher) {

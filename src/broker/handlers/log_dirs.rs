@@ -6,6 +6,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use streamkeeper_base::types::{ErrorCode, MetadataImage, TopicImage, TopicPartition};
+use streamkeeper_log::Logs;
+use streamkeeper_node::work::{Outcome, Work};
 use streamkeeper_protocol::messages::alter_replica_log_dirs_response::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,
 };
@@ -17,9 +19,7 @@ use streamkeeper_protocol::messages::{
     AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, DescribeLogDirsRequest, DescribeLogDirsResponse,
 };
 use streamkeeper_protocol::{ResponseMeter, TooLarge, message};
-use streamkeeper_runtime::work::{Outcome, Work};
 use streamkeeper_storage::disk::volume;
-use streamkeeper_storage::log::Logs;
 
 use super::topics::{self, TopicRef};
 use crate::context::Context;

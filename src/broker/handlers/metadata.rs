@@ -2,12 +2,12 @@
 //! auto-created.
 
 use streamkeeper_base::types::{ErrorCode, TopicName};
+use streamkeeper_node::Input;
+use streamkeeper_node::work::{Outcome, Work};
 use streamkeeper_protocol::Response;
 use streamkeeper_protocol::messages::{
     DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, MetadataRequest, MetadataResponse,
 };
-use streamkeeper_runtime::Input;
-use streamkeeper_runtime::work::{Outcome, Work};
 use streamkeeper_state::metadata;
 
 use crate::authorization::RequestAuthorizer;
@@ -82,10 +82,10 @@ pub(crate) fn build_response(context: &Context, request: &MetadataRequest) -> (M
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_node::{Reply, Unavailable};
     use streamkeeper_protocol::message;
     use streamkeeper_protocol::messages::CreateTopicsResponse;
     use streamkeeper_protocol::messages::metadata_request::MetadataRequestTopic;
-    use streamkeeper_runtime::{Reply, Unavailable};
 
     use super::*;
     use crate::testing::{Fixture, response_of};

@@ -5,12 +5,12 @@
 use std::time::Duration;
 
 use streamkeeper_base::types::{LEADER_EPOCH_MIN, Offset, TopicId, TopicPartition};
+use streamkeeper_node::work::Work;
+use streamkeeper_node::{Input, Slot};
 use streamkeeper_protocol::messages::{
     OffsetCommitRequest, OffsetCommitResponse, TxnOffsetCommitRequest, TxnOffsetCommitResponse,
 };
 use streamkeeper_protocol::{ApiKey, topic_id};
-use streamkeeper_runtime::work::Work;
-use streamkeeper_runtime::{Input, Slot};
 use streamkeeper_state::{RequestContext, coordinator};
 use tokio::time::Instant;
 

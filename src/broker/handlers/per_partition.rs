@@ -1,9 +1,9 @@
 //! A helper for requests that submit one input per partition to the partition state machine.
 
 use streamkeeper_base::types::ErrorCode;
+use streamkeeper_node::work::{Outcome, Work};
+use streamkeeper_node::{Call, Pending, Slot, Unavailable};
 use streamkeeper_protocol::{Response, StrBytes};
-use streamkeeper_runtime::work::{Outcome, Work};
-use streamkeeper_runtime::{Call, Pending, Slot, Unavailable};
 use streamkeeper_state::ReplyTo;
 
 /// A value for each partition, grouped by topic.

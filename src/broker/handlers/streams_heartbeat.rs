@@ -1,10 +1,10 @@
 //! `StreamsGroupHeartbeat`: lets the coordinator hold the response to a join
 //! (`state/coordinator/streams/held_joins.rs`).
 
+use streamkeeper_node::work::Work;
+use streamkeeper_node::{Input, Slot};
 use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
 use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
-use streamkeeper_runtime::work::Work;
-use streamkeeper_runtime::{Input, Slot};
 use streamkeeper_state::coordinator::Input as Coordinator;
 
 use crate::context::Context;

@@ -4,6 +4,9 @@
 //! The other transaction APIs go directly to the runtime.
 
 use streamkeeper_base::types::{ErrorCode, ProducerEpoch, ProducerId};
+use streamkeeper_cluster::partitions::{self, TxnMarker};
+use streamkeeper_node::work::Work;
+use streamkeeper_node::{Slot, calls};
 use streamkeeper_protocol::messages::describe_producers_response::{PartitionResponse, ProducerState, TopicResponse};
 use streamkeeper_protocol::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
@@ -12,10 +15,7 @@ use streamkeeper_protocol::messages::{
     DescribeProducersRequest, DescribeProducersResponse, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
 };
 use streamkeeper_protocol::{ResponseMeter, TooLarge, message};
-use streamkeeper_runtime::work::Work;
-use streamkeeper_runtime::{Call, Slot};
 use streamkeeper_state::metadata;
-use streamkeeper_state::partitions::{self, TxnMarker};
 
 use super::per_partition::{PartitionInputs, PartitionResults};
 use super::topics::{self, TopicRef};
@@ -40,7 +40,7 @@ pub(crate) fn describe_producers(
         inputs.add_topic(topic.name, partitions);
     }
     let meter = ResponseMeter::new(context.handle().config().response_bytes_max());
-    inputs.submit(slot, Call::describe_producers, |results| describe_response(results, meter))
+    inputs.submit(slot, calls::describe_producers, |results| describe_response(results, meter))
 }
 
 fn describe_response(
@@ -117,7 +117,7 @@ pub(crate) fn write_markers(
             inputs.add_topic(topic.name, partitions);
         }
     }
-    let write_marker = |to, (partition, marker)| Call::write_marker(to, partition, marker);
+    let write_marker = |to, (partition, marker)| calls::write_marker(to, partition, marker);
     inputs.submit(slot, write_marker, move |results| markers_response(&markers, results))
 }
 

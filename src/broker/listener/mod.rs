@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use streamkeeper_base::config::IP_OVERRIDES;
-use streamkeeper_base::platform::net::ListenSocket;
+use streamkeeper_platform::net::ListenSocket;
 use tokio::io::AsyncWriteExt;
 use tokio::task::JoinSet;
 use tokio::time::Instant;

@@ -16,11 +16,11 @@ struct TestServer {
     shared: Arc<Shared>,
 }
 
-async fn serve_with(setup: Setup) -> (TestServer, streamkeeper_runtime::mock::Inbox) {
+async fn serve_with(setup: Setup) -> (TestServer, streamkeeper_node::mock::Inbox) {
     serve_fixture(Fixture::with(setup)).await
 }
 
-async fn serve_fixture(fixture: Fixture) -> (TestServer, streamkeeper_runtime::mock::Inbox) {
+async fn serve_fixture(fixture: Fixture) -> (TestServer, streamkeeper_node::mock::Inbox) {
     let socket = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = socket.local_addr().unwrap();
     let shared = fixture.shared;

@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use streamkeeper_base::types::access::{EntityName, Quota, QuotaEntity};
 use streamkeeper_base::types::{AccessImage, Lsn, Principal};
+use streamkeeper_node::BusyTime;
 use streamkeeper_protocol::{ApiKey, Response};
-use streamkeeper_runtime::BusyTime;
 use tokio::time::{Instant, Sleep};
 
 pub(super) use buckets::Buckets;

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use streamkeeper_backup::console::{ProgressBar, describe, format_bytes, format_time, print_text};
 use streamkeeper_backup::{BackupDir, BackupError};
 use streamkeeper_base::types::printable::{printable, printable_json};
-use streamkeeper_runtime::StoredTopic;
+use streamkeeper_node::StoredTopic;
 
 use crate::values::Output;
 

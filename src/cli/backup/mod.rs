@@ -12,13 +12,13 @@ use clap::Args;
 use streamkeeper_backup as backup;
 use streamkeeper_backup::console::{MIB, ProgressBar, describe, format_bytes, print_text};
 use streamkeeper_backup::{BackupDir, BackupError, Options, Progress, Scrub, Summary, rejected};
-use streamkeeper_base::clock::Clock;
 use streamkeeper_base::config::{Config, Setting};
-use streamkeeper_base::platform::fs::{stdout_file, sync_as_supported};
-use streamkeeper_base::platform::permissions::{owner_other_than_root, restrict_stdout};
-use streamkeeper_base::platform::system::missing_mount;
 use streamkeeper_base::types::units;
-use streamkeeper_runtime::backup::access::LocalAccess;
+use streamkeeper_node::backup::access::LocalAccess;
+use streamkeeper_platform::clock::Clock;
+use streamkeeper_platform::fs::{stdout_file, sync_as_supported};
+use streamkeeper_platform::permissions::{owner_other_than_root, restrict_stdout};
+use streamkeeper_platform::system::missing_mount;
 use streamkeeper_storage::disk::shell_path;
 use streamkeeper_storage::store::DataDir;
 

@@ -6,9 +6,9 @@ use std::path::Path;
 use streamkeeper_backup as backup;
 use streamkeeper_backup::console::{ProgressBar, describe, print_loss, print_text};
 use streamkeeper_backup::{BackupError, Progress, RestoreOptions, StoredBackup, rejected};
-use streamkeeper_base::clock::HOLD_HOURS;
 use streamkeeper_base::types::printable::printable;
-use streamkeeper_runtime::default_floor_bytes;
+use streamkeeper_node::default_floor_bytes;
+use streamkeeper_platform::clock::HOLD_HOURS;
 use streamkeeper_storage::disk::volume;
 
 /// Restores a backup into the new data directory `dir`.

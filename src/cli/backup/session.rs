@@ -11,7 +11,7 @@ use bytes::Bytes;
 use hyper::{Method, StatusCode};
 use serde::de::DeserializeOwned;
 use streamkeeper_backup::{BackupError, Source, rejected};
-use streamkeeper_runtime::backup::listing::{Listing, ROUTE};
+use streamkeeper_node::backup::listing::{Listing, ROUTE};
 
 use crate::http::{Connection, Credentials, Endpoint, RequestFailed};
 

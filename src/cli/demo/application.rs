@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use streamkeeper_base::clock::Clock;
 use streamkeeper_base::config::NewTopic;
+use streamkeeper_batch::Compression;
 use streamkeeper_client::admin::{Admin, ConfigResourceType, DescribeGroupsOptions, GroupDetails, all};
 use streamkeeper_client::records::{Producer, Record};
-use streamkeeper_protocol::batch::Compression;
+use streamkeeper_platform::clock::Clock;
 
 use super::instance::Instance;
 use super::{DemoError, Names};

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use streamkeeper_base::types::CollectMap;
+use streamkeeper_batch::Compression;
 use streamkeeper_client::admin::{Admin, CommittedOffset, Isolation, TopicPartition, all};
 use streamkeeper_client::records::{Producer, Record, RecordReader, Visit, earliest_and_latest_offsets};
 use streamkeeper_client::simulated_member::{REBALANCE_TIMEOUT_MS, SUBTOPOLOGY, SimulatedMember};
-use streamkeeper_protocol::batch::Compression;
 use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::streams_group_heartbeat_request::TaskOffset;

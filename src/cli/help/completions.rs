@@ -4,7 +4,7 @@ use std::io;
 
 use clap::{Arg, Args, Command, ValueHint};
 use clap_complete::Shell;
-use streamkeeper_base::stdout::print;
+use streamkeeper_platform::stdout::print;
 
 #[derive(Debug, Args)]
 pub(crate) struct CompletionsArguments {

@@ -5,7 +5,7 @@ use std::io;
 
 use clap::{Arg, Command};
 use roff::{Inline, Roff, bold, italic, roman};
-use streamkeeper_base::stdout::print;
+use streamkeeper_platform::stdout::print;
 
 const DESCRIPTION: &str = "The serve command runs a broker. The commands for topics, records and groups work with any \
 Kafka cluster, and connect to 127.0.0.1:9092 by default.

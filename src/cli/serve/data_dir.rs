@@ -6,7 +6,7 @@
 use std::path::Path;
 
 use streamkeeper_base::config::{Config, ConfigError, Setting};
-use streamkeeper_base::platform::Os;
+use streamkeeper_platform::Os;
 
 use super::arguments::ServeArguments;
 

@@ -2,7 +2,7 @@
 
 use streamkeeper_base::config::ConfigError;
 use streamkeeper_coordinator::{ServerFailed, StartError};
-use streamkeeper_runtime::Durability;
+use streamkeeper_node::Durability;
 
 /// The reason the broker failed to start or had to exit.
 #[derive(Debug, thiserror::Error)]

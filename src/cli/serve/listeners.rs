@@ -1,6 +1,7 @@
 //! Resolves the listeners' bind and advertised addresses. The command line overrides the settings.
 
-use streamkeeper_base::config::{Address, Config, ConfigError, Listener, host_name};
+use streamkeeper_base::config::{Address, Config, ConfigError, Listener};
+use streamkeeper_base::host::host_name;
 
 use super::arguments::ServeArguments;
 

@@ -15,15 +15,15 @@ use serde::Serialize;
 
 pub(super) use self::arguments::{ServeArguments, parse_host_port, parse_key_value};
 use streamkeeper_base::config::{Config, ConfigError, DEV_PLACE, DEV_SETTINGS, Setting, Warning, read_properties};
-use streamkeeper_base::platform::process::Parent;
-use streamkeeper_base::platform::signals::is_hangup_ignored;
-use streamkeeper_base::platform::system::raise_open_file_limit;
-use streamkeeper_base::platform::{self, Os};
-use streamkeeper_base::signals::{StopSignals, stdin_closed};
 use streamkeeper_broker::{ListenerSecurity, check_client_auth_applies};
 use streamkeeper_embed::{Chaos, ChaosKind, ChaosState, Server, ServerBuilder};
 use streamkeeper_http::base_url;
-use streamkeeper_runtime::Durability;
+use streamkeeper_node::Durability;
+use streamkeeper_platform::Os;
+use streamkeeper_platform::process::Parent;
+use streamkeeper_platform::signals::is_hangup_ignored;
+use streamkeeper_platform::stop_signals::{StopSignals, stdin_closed};
+use streamkeeper_platform::system::raise_open_file_limit;
 use streamkeeper_storage::store::DataDir;
 
 use self::error::ServeError;
@@ -207,7 +207,7 @@ fn print_ready_line(server: &Server) -> std::io::Result<()> {
         http: &http,
         schema_registry: server.schema_registry_address().map(|address| address.to_string()),
         pid: std::process::id(),
-        data_dir: platform::fs::canonicalize(&data_dir).unwrap_or(data_dir),
+        data_dir: streamkeeper_platform::fs::canonicalize(&data_dir).unwrap_or(data_dir),
         ready_ms: u64::try_from(server.ready_after().as_millis()).unwrap_or(u64::MAX),
         loaded: LoadedCounts { groups: loaded.groups, records: loaded.records },
     };

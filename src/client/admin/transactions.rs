@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use streamkeeper_base::types::{ErrorCode, ProducerEpoch, ProducerId};
-use streamkeeper_protocol::batch::BatchBuilder;
+use streamkeeper_batch::BatchBuilder;
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use streamkeeper_protocol::messages::{

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use streamkeeper_protocol::batch::BatchHeader;
+use streamkeeper_batch::BatchHeader;
 use streamkeeper_protocol::messages::fetch_response::{AbortedTransaction, PartitionData};
 
 /// Follows the aborted transactions of one partition through a fetch response.

@@ -19,7 +19,6 @@ pub use self::reader::{
     BATCH_BYTES_MAX, FetchedRecord, ReadError, RecordReader, Visit, earliest_and_latest_offsets, replaced_topics,
 };
 use streamkeeper_base::types::TimestampMs;
-use streamkeeper_protocol::batch;
 
 /// A record to produce.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -30,8 +29,8 @@ pub struct Record {
     pub headers: Vec<(Bytes, Option<Bytes>)>,
 }
 
-impl From<&batch::Record<'_>> for Record {
-    fn from(record: &batch::Record<'_>) -> Self {
+impl From<&streamkeeper_batch::Record<'_>> for Record {
+    fn from(record: &streamkeeper_batch::Record<'_>) -> Self {
         let owned = |bytes: Option<&[u8]>| bytes.map(Bytes::copy_from_slice);
         let headers = record.headers.clone().map(|(name, value)| (Bytes::copy_from_slice(name), owned(value)));
         Self {

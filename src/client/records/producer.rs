@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use streamkeeper_base::types::{ErrorCode, ProducerEpoch, ProducerId};
-use streamkeeper_protocol::batch::{BatchBuilder, BatchError, Compression, NewRecord, add_to_sequence};
+use streamkeeper_batch::{BatchBuilder, BatchError, Compression, NewRecord, add_to_sequence};
 
 use super::Record;
 use super::partitioner::partition_of;

@@ -5,7 +5,7 @@ use std::ops::{ControlFlow, Range};
 use std::time::Duration;
 
 use streamkeeper_base::types::{CollectMap, ErrorCode, TopicId};
-use streamkeeper_protocol::batch::{BatchError, Record, RecordIter, TimestampType, records, split};
+use streamkeeper_batch::{BatchError, Record, RecordIter, TimestampType, records, split};
 use streamkeeper_protocol::messages::fetch_response::PartitionData;
 
 use super::batch_filter::BatchFilter;

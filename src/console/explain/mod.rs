@@ -15,14 +15,14 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use streamkeeper_base::config::similar;
-use streamkeeper_base::memory::in_place;
 use streamkeeper_base::types::{GroupId, MetadataImage, TopicName};
 use streamkeeper_http::requests::submit;
 use streamkeeper_http::responses::HttpError;
+use streamkeeper_node as runtime;
+use streamkeeper_node::{Handle, Input, Unavailable};
+use streamkeeper_platform::budget::in_place;
 use streamkeeper_protocol::messages::ListGroupsRequest;
 use streamkeeper_protocol::{Response, StrBytes, message};
-use streamkeeper_runtime as runtime;
-use streamkeeper_runtime::{Handle, Input, Unavailable};
 use streamkeeper_state::coordinator::{self, GroupDescription, GroupType};
 
 use self::commands::Commands;

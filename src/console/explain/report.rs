@@ -1,8 +1,8 @@
 //! Assembles the whole explanation of a group. `explain`, `top` and the web UI only print it.
 
 use streamkeeper_broker::{ConnectionRegistry, Running, lookups};
-use streamkeeper_runtime::history::Query;
-use streamkeeper_runtime::{Handle, Unavailable};
+use streamkeeper_node::history::Query;
+use streamkeeper_node::{Handle, Unavailable};
 use streamkeeper_state::coordinator::GroupDescription;
 
 use super::{

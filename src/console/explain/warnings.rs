@@ -10,7 +10,7 @@ use streamkeeper_base::types::printable::pluralize;
 use streamkeeper_broker::ConnectionRegistry;
 use streamkeeper_broker::hindrances::{Hindrance, Reason};
 use streamkeeper_broker::lookups::Lookup;
-use streamkeeper_runtime::Handle;
+use streamkeeper_node::Handle;
 use streamkeeper_state::coordinator::GroupDescription;
 use streamkeeper_state::coordinator::members::explain::Member;
 use streamkeeper_state::coordinator::stats::GroupStats;

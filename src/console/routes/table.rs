@@ -94,7 +94,7 @@ pub static ROUTES: &[Route] = &[
             WAIT_REJECTED,
         ]),
     // Backups.
-    Route::post(streamkeeper_runtime::backup::listing::ROUTE, Access::Backup, Async(|call| backup::begin(call).boxed()))
+    Route::post(streamkeeper_node::backup::listing::ROUTE, Access::Backup, Async(|call| backup::begin(call).boxed()))
         .summary("beginBackup", "Begins a session.")
         .description("A fifth session replaces the one that has been idle the longest.")
         .responses(&[json(200, "BackupSession", "The session and its files."), error(503, "The broker is not ready.")]),

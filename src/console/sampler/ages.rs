@@ -7,11 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use streamkeeper_base::memory::{Share, in_place};
+use streamkeeper_base::memory::Share;
 use streamkeeper_base::types::{Offset, TimestampMs, TopicName, TopicPartition};
-use streamkeeper_runtime::Handle;
-use streamkeeper_runtime::blocking::run_blocking;
-use streamkeeper_storage::log::{Logs, NextRecords};
+use streamkeeper_log::{Logs, NextRecords};
+use streamkeeper_node::Handle;
+use streamkeeper_node::blocking::run_blocking;
+use streamkeeper_platform::budget::in_place;
 use tokio::time::Instant;
 
 use super::sample::{GroupSample, Sample, TopicSample};

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use streamkeeper_base::config::Config;
-use streamkeeper_runtime::metrics::sampled::{self, Exposition, Series};
-use streamkeeper_storage::log::Traffic;
+use streamkeeper_log::Traffic;
+use streamkeeper_node::metrics::sampled::{self, Exposition, Series};
 
 use super::sample::{GroupSample, TopicLag};
 use super::{Sample, Sampler};

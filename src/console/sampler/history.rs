@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use streamkeeper_base::types::{CollectMap, GroupId, TopicName};
-use streamkeeper_runtime::metrics::Metrics;
+use streamkeeper_node::metrics::Metrics;
 
 use super::sample::{GroupSample, Sample};
 

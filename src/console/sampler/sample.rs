@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use streamkeeper_base::memory::in_place;
 use streamkeeper_base::types::{
     CollectMap, GroupId, MetadataImage, TimestampMs, TopicId, TopicImage, TopicName, TopicPartition,
 };
 use streamkeeper_broker::{ConnectionRegistry, lookups};
-use streamkeeper_runtime::{Call, Handle, Unavailable};
+use streamkeeper_log::{Logs, Traffic};
+use streamkeeper_node::{Call, Handle, Unavailable};
+use streamkeeper_platform::budget::in_place;
 use streamkeeper_state::coordinator::stats::{GroupStats, InputTopic, Position};
-use streamkeeper_storage::log::{Logs, Traffic};
 use tokio::time::Instant;
 
 use super::ages::{self, Ages, Unread};

@@ -9,11 +9,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use streamkeeper_base::memory::{Share, in_place};
+use streamkeeper_base::memory::Share;
 use streamkeeper_base::types::{CollectMap, GroupId, MemberId, MetadataImage, TimestampMs, TopicPartition};
 use streamkeeper_broker::recent_fetches::{FetchClient, PartitionFetch, RecentFetches};
-use streamkeeper_runtime::Handle;
-use streamkeeper_runtime::blocking::run_blocking;
+use streamkeeper_node::Handle;
+use streamkeeper_node::blocking::run_blocking;
+use streamkeeper_platform::budget::in_place;
 use streamkeeper_state::coordinator::stats::{GroupStats, Owner};
 
 use super::sample::Sample;

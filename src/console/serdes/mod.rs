@@ -13,12 +13,12 @@ use streamkeeper_registry::{ParsedSchemas, Work, check_parsed_size, has_rules};
 
 use super::HttpContext;
 pub use decoder::SchemaDecoder;
+use streamkeeper_cluster::registry::{Deleted, RegistryImage};
+use streamkeeper_node::Handle;
 use streamkeeper_protocol::schema::SchemaType;
 use streamkeeper_protocol::schema::wire::{self, KEY_HEADER, SchemaKey, VALUE_HEADER};
-use streamkeeper_runtime::Handle;
 #[cfg(feature = "registry")]
 use streamkeeper_schema::memory;
-use streamkeeper_state::registry::{Deleted, RegistryImage};
 
 pub const REGISTRY_IS_OFF: &str =
     "the schema registry is off; use the fixture's option for it, or start the server with --schema-registry";

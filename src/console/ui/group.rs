@@ -11,7 +11,7 @@ use super::listing::{ListQuery, Listing};
 pub use super::streams::StreamsView;
 use streamkeeper_base::types::{CollectMap, TopicName};
 use streamkeeper_http::responses::HttpError;
-use streamkeeper_runtime::history::Query;
+use streamkeeper_node::history::Query;
 use streamkeeper_state::coordinator::members::explain::Member;
 use streamkeeper_state::coordinator::{Details, GroupDescription};
 

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use streamkeeper_base::types::{CollectMap, GroupId, TimestampMs, TopicName};
 use streamkeeper_broker::Running;
 use streamkeeper_http::responses::HttpError;
-use streamkeeper_runtime::{Handle, Unavailable};
+use streamkeeper_node::{Handle, Unavailable};
 use streamkeeper_state::coordinator::GroupType;
 use streamkeeper_state::coordinator::streams::tasks::Role;
 

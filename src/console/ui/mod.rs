@@ -20,7 +20,7 @@ use bytes::Bytes;
 use serde::Serialize;
 use streamkeeper_broker::{ConnectionRegistry, Running, ServerState};
 use streamkeeper_http::responses::{HttpError, HttpResult, with_content_type};
-use streamkeeper_runtime::Unavailable;
+use streamkeeper_node::Unavailable;
 
 use super::call::{Call, Handler};
 use super::sampler::{Sample, Sampler};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use streamkeeper_base::types::{CollectMap, InstanceId, MemberId, ProcessId, TopicName};
-use streamkeeper_runtime::Handle;
+use streamkeeper_node::Handle;
 use streamkeeper_state::coordinator::streams::explain::{StreamsDetails, StreamsMember};
 use streamkeeper_state::coordinator::streams::records::{StreamsGroupTopologyDescriptionValue, TopicInfo};
 use streamkeeper_state::coordinator::streams::stats::Health;

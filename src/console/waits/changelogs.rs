@@ -3,10 +3,10 @@
 //!
 //! The name alone is not enough, because any consumer may read a topic that is named like a changelog.
 
-use streamkeeper_base::memory::in_place;
-use streamkeeper_protocol::batch::{self, BatchHeader, FieldKind, RecordStream};
+use streamkeeper_batch::{BatchHeader, FieldKind, RecordStream};
+use streamkeeper_log::{PartitionLog, ReadLimit};
+use streamkeeper_platform::budget::in_place;
 use streamkeeper_state::coordinator::{Details, GroupDescription};
-use streamkeeper_storage::log::{PartitionLog, ReadLimit};
 
 /// The name of Faust's assignor, and the prefix of its default client id.
 const FAUST: &str = "faust";
@@ -64,7 +64,7 @@ fn is_written_by_quix(log: &PartitionLog) -> bool {
         if read.next_offset <= next {
             break;
         }
-        for batch in batch::split(&read.bytes) {
+        for batch in streamkeeper_batch::split(&read.bytes) {
             let Ok((header, batch)) = batch else { return false };
             if !header.attributes.is_control() && header.record_count > 0 {
                 return starts_with_quix_record(log, &header, batch);

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use streamkeeper_base::types::{MemberId, TimestampMs, TopicPartition};
 use streamkeeper_broker::ConnectionRegistry;
 use streamkeeper_broker::recent_fetches::Arrival;
-use streamkeeper_runtime::{Handle, Unavailable};
+use streamkeeper_node::{Handle, Unavailable};
 use streamkeeper_state::coordinator::members::explain::{Member, NamedPartitions};
 use streamkeeper_state::coordinator::{Details, GroupDescription};
 

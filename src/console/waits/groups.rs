@@ -6,7 +6,7 @@ use std::time::Duration;
 use streamkeeper_base::types::TopicName;
 use streamkeeper_base::types::printable::pluralize;
 use streamkeeper_client::admin::{Admin, DescribeGroupsOptions};
-use streamkeeper_runtime::{Handle, Unavailable};
+use streamkeeper_node::{Handle, Unavailable};
 use streamkeeper_state::coordinator::stats::{InputTopic, Position};
 use streamkeeper_state::coordinator::{ClassicGroupState, Details, GroupDescription};
 

@@ -2,9 +2,9 @@
 //! to do on every check.
 
 use streamkeeper_broker::{ConnectionRegistry, lookups};
-use streamkeeper_runtime::{Handle, Unavailable};
+use streamkeeper_log::PartitionLog;
+use streamkeeper_node::{Handle, Unavailable};
 use streamkeeper_state::coordinator::GroupDescription;
-use streamkeeper_storage::log::PartitionLog;
 
 use super::condition::WaitCondition;
 use super::goals::{Goal, GroupWait};

@@ -29,7 +29,7 @@ pub use goals::{Goal, Requirement};
 pub use goals::{GroupGoal, GroupWait};
 use streamkeeper_broker::{ConnectionRegistry, Running, ServerState};
 use streamkeeper_client::Admin;
-use streamkeeper_runtime::Unavailable;
+use streamkeeper_node::Unavailable;
 
 use inputs::InputTopics;
 use records::RecordCounter;

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use streamkeeper_base::memory::in_place;
 use streamkeeper_base::types::{MetadataImage, Offset, TopicId, TopicPartition};
-use streamkeeper_protocol::batch::{self, BatchHeader, RecordStream};
-use streamkeeper_storage::log::{Bounds, Logs, PartitionLog, ReadLimit};
+use streamkeeper_batch::{BatchHeader, RecordStream};
+use streamkeeper_log::{Bounds, Logs, PartitionLog, ReadLimit};
+use streamkeeper_platform::budget::in_place;
 
 /// How much of a log is read at a time.
 const READ_LIMIT: ReadLimit = ReadLimit { max_bytes: 1024 * 1024, at_least_one: true, allow_partial: false };
@@ -99,7 +99,7 @@ async fn count(log: &PartitionLog, from: Offset, to: Offset, target: u64) -> Opt
             break;
         }
         let aborted = log.aborted_txns(next, read.next_offset);
-        for batch in batch::split(&read.bytes) {
+        for batch in streamkeeper_batch::split(&read.bytes) {
             let (header, batch) = batch.ok()?;
             let is_aborted = aborted.iter().any(|aborted| aborted.contains(&header));
             if !header.attributes.is_control() && !is_aborted {

@@ -8,13 +8,13 @@
 
 use streamkeeper_base::config::GroupConfig;
 use streamkeeper_base::types::ErrorCode;
+use streamkeeper_node::Input;
 use streamkeeper_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use streamkeeper_protocol::messages::describe_configs_response::DescribeConfigsResult;
 use streamkeeper_protocol::messages::incremental_alter_configs_request::AlterConfigsResource;
 use streamkeeper_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use streamkeeper_protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
 use streamkeeper_protocol::{Response, ResponseMeter, StrBytes, TooLarge, message};
-use streamkeeper_runtime::Input;
 use streamkeeper_state::metadata;
 
 use super::{HandlerResult, RequestError, Session, UNEXPECTED_REPLY, check_code};

@@ -6,9 +6,9 @@ use streamkeeper_base::config::NewTopic;
 use streamkeeper_base::types::access::Operation;
 use streamkeeper_base::types::{CollectMap, ErrorCode, TopicName};
 use streamkeeper_client::admin::{all, creatable_topic};
+use streamkeeper_node::Input;
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::CreateTopicsRequest;
-use streamkeeper_runtime::Input;
 use streamkeeper_state::metadata::TopicSpec;
 
 use super::authorization::{AuthorizedOperations, allows};

@@ -5,9 +5,9 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use streamkeeper_base::types::ErrorCode;
+use streamkeeper_batch::{BatchBuilder, NewRecord};
 use streamkeeper_client::admin::{Admin, AdminOptions, Isolation, TopicPartition, TransactionalWriter};
 use streamkeeper_client::records::earliest_and_latest_offsets;
-use streamkeeper_protocol::batch::{BatchBuilder, NewRecord};
 use streamkeeper_protocol::messages::StreamsGroupDescribeRequest;
 use streamkeeper_protocol::{ApiKey, message};
 use tokio::time::{Instant, sleep};

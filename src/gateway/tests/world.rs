@@ -6,15 +6,15 @@ use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use streamkeeper_base::clock::Clock;
 use streamkeeper_base::config::{Config, NewTopic};
 use streamkeeper_base::types::{Rng, TimestampMs};
 use streamkeeper_broker::testing::Handlers;
 use streamkeeper_client::Client;
 use streamkeeper_client::admin::creatable_topic;
+use streamkeeper_node::stepped::start_in_tasks;
+use streamkeeper_platform::clock::Clock;
 use streamkeeper_protocol::messages::CreateTopicsRequest;
 use streamkeeper_protocol::{ApiKey, message};
-use streamkeeper_runtime::stepped::start_in_tasks;
 use tokio::io::{DuplexStream, duplex};
 use tokio::sync::mpsc;
 use tokio::time::sleep;

@@ -7,19 +7,17 @@ use std::ops::Bound;
 use bytes::Bytes;
 use streamkeeper_base::types::{Lsn, Offset, ProducerId, TopicPartition};
 use streamkeeper_protocol::batch::BatchHeader;
-use streamkeeper_state::partitions::{self, PartitionStates};
 use streamkeeper_storage::journal::{Entry, Item};
 use streamkeeper_storage::store::{Change, KvStore, StoreError, Visit};
 
 use super::bare_values::BareValues;
 use super::prefixes::{key_cost, remove_prefixed};
-use crate::persist;
 
 type PartitionProducer = (TopicPartition, ProducerId);
 
 /// The changes that the next checkpoint must write to the KV store.
 #[derive(Debug, Default)]
-pub(crate) struct DirtyState {
+pub struct DirtyState {
     /// The latest value of each changed key, or `None` if the key was deleted.
     values: BTreeMap<Box<[u8]>, Option<Box<[u8]>>>,
     /// The values from multi-puts. Each is newer than the same key's entry in `values`.
@@ -43,7 +41,7 @@ fn estimated_bytes(key: &[u8], value: Option<&[u8]>) -> usize {
 
 impl DirtyState {
     /// Records the changes in a journal entry.
-    pub(crate) fn track(&mut self, entry: &Entry) {
+    pub fn track(&mut self, entry: &Entry) {
         self.last_lsn = entry.lsn;
         for item in &entry.items {
             match item {
@@ -120,7 +118,7 @@ impl DirtyState {
     }
 
     /// The LSN of the last tracked entry.
-    pub(crate) fn last_lsn(&self) -> Lsn {
+    pub fn last_lsn(&self) -> Lsn {
         self.last_lsn
     }
 
@@ -133,7 +131,7 @@ impl DirtyState {
     }
 
     /// Whether any log was appended to.
-    pub(crate) fn has_appends(&self) -> bool {
+    pub fn has_appends(&self) -> bool {
         !self.log_ends.is_empty()
     }
 
@@ -143,41 +141,18 @@ impl DirtyState {
     }
 
     /// The partitions that were appended to, in order.
-    pub(crate) fn appended_partitions(&self) -> impl Iterator<Item = TopicPartition> {
+    pub fn appended_partitions(&self) -> impl Iterator<Item = TopicPartition> {
         self.log_ends.keys().copied()
     }
 
     /// The log end offset of `partition`, if it was appended to.
-    pub(crate) fn log_end(&self, partition: TopicPartition) -> Option<Offset> {
+    pub fn log_end(&self, partition: TopicPartition) -> Option<Offset> {
         self.log_ends.get(&partition).copied()
     }
 
-    /// Adds the current log end offset and producer state of every partition that was appended to. The journal holds an
-    /// append as a record batch, whereas the KV store holds only the resulting partition state.
-    pub(crate) fn resolve_log_ends(&mut self, states: &PartitionStates) {
-        let mut records = Vec::new();
-        for &partition in self.log_ends.keys() {
-            if let Some(value) = states.log_end_offset_value(partition) {
-                records.push(partitions::Record::LogEndOffset { partition, value: Some(value) });
-            }
-        }
-        for &(partition, producer_id) in &self.producers {
-            let partition_exists = states.log_end_offset_value(partition).is_some();
-            if partition_exists {
-                let value = states.producer_state_value(partition, producer_id);
-                records.push(partitions::Record::Producer { partition, producer_id, value });
-            }
-        }
-
-        for record in records {
-            match persist::partition_item(self.last_lsn, record) {
-                Item::Put { key, value } => self.set(&key, Some(&value)),
-                Item::Delete { key } => self.set(&key, None),
-                Item::MultiPut(_) | Item::DeletePrefix { .. } | Item::Append { .. } | Item::Reference(_) => {
-                    unreachable!("a log end offset or a producer state is one key")
-                }
-            }
-        }
+    /// The producers that appended to each partition.
+    pub fn producers(&self) -> impl Iterator<Item = PartitionProducer> {
+        self.producers.iter().copied()
     }
 
     /// Gives the values from multi-puts their keys and envelopes.
@@ -188,7 +163,7 @@ impl DirtyState {
     }
 
     /// Visits the store's entries in key order, with these changes applied on top.
-    pub(crate) fn overlay(&mut self, store: &mut dyn KvStore, visit: Visit<'_>) -> Result<(), StoreError> {
+    pub fn overlay(&mut self, store: &mut dyn KvStore, visit: Visit<'_>) -> Result<(), StoreError> {
         self.complete_bare_values();
         let mut changed = self.values.iter().peekable();
         store.load(&mut |key, stored_value| {
@@ -216,7 +191,7 @@ impl DirtyState {
     }
 
     /// Returns the changes for a checkpoint: prefix deletions first, then the latest value of each key.
-    pub(crate) fn into_changes(mut self) -> Vec<Change> {
+    pub fn into_changes(mut self) -> Vec<Change> {
         self.complete_bare_values();
         let prefixes = self.deleted_prefixes.into_iter().map(|prefix| Change::DeletePrefix { prefix });
         let values = self.values.into_iter().map(|(key, value)| match value {

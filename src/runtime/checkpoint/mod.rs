@@ -7,18 +7,17 @@
 //! If the batch's fsync may have failed, the next startup writes the checkpoint again.
 
 mod bare_values;
-pub(super) mod dirty;
-pub(super) mod policy;
+pub mod dirty;
+pub mod policy;
 mod prefixes;
-pub(super) mod view;
 
+use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use streamkeeper_base::types::Lsn;
 use streamkeeper_storage::disk::is_out_of_space;
 use streamkeeper_storage::journal::ExcessSpares;
-use streamkeeper_storage::log;
 use streamkeeper_storage::store::{Change, KvStore, StoreError};
 use tokio::sync::{mpsc, watch};
 
@@ -26,6 +25,7 @@ use super::disk_space::{DiskMonitor, Workload};
 use super::progress::Progress;
 use super::space_wait::SpaceWait;
 use super::{Failure, Status};
+use crate::commit::logs::LogCheckpoint;
 use crate::metrics::Metrics;
 use dirty::DirtyState;
 
@@ -33,37 +33,47 @@ use dirty::DirtyState;
 const RESERVE_BELOW_BYTES: u64 = 4 << 30;
 
 /// The changes that bring the KV store up to `lsn`.
-pub(super) struct CheckpointBatch {
-    pub(super) lsn: Lsn,
+pub struct CheckpointBatch {
+    pub lsn: Lsn,
     pub(super) dirty: DirtyState,
     pub(super) workload: Workload,
 }
 
 /// A checkpoint for the checkpointer to write, sent by the committer.
-pub(super) struct Job {
-    pub(super) batch: CheckpointBatch,
-    pub(super) segments: log::Checkpoint,
+pub struct Job {
+    pub batch: CheckpointBatch,
+    pub(super) segments: Option<Box<dyn LogCheckpoint>>,
     /// Spare journal files to delete. Deleting them on the committer thread would delay commits.
     pub(super) excess_spares: ExcessSpares,
 }
 
 /// An item in the checkpointer's queue.
 #[allow(clippy::large_enum_variant, reason = "the queue is short")]
-pub(super) enum Work {
+pub enum Work {
     Checkpoint(Job),
     /// Blocking work for a backup or a snapshot. It runs between two checkpoints.
     Task(StoreTask),
 }
 
-type StoreTask = Box<dyn FnOnce(&mut dyn KvStore) + Send>;
+pub type StoreTask = Box<dyn FnOnce(&mut dyn KvStore) + Send>;
+
+/// Work on the data as of one checkpoint. The committer calls the function while the logs are at the checkpoint's LSN. The
+/// checkpointer runs the result while the KV store is at that LSN.
+pub struct AtCheckpoint(pub Box<dyn FnOnce() -> StoreTask + Send + Sync>);
+
+impl fmt::Debug for AtCheckpoint {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str("AtCheckpoint")
+    }
+}
 
 /// Capacity of the checkpointer's queue. It holds at most one checkpoint, so the rest is for backups.
 pub(super) const WORK_QUEUED_MAX: usize = 16;
 
 /// The state of the checkpointer thread.
-pub(super) struct Checkpointer {
+pub struct Checkpointer {
     pub(super) store: Box<dyn KvStore>,
-    pub(super) jobs: mpsc::Receiver<Work>,
+    pub jobs: mpsc::Receiver<Work>,
     pub(super) progress: Arc<Progress>,
     pub(super) status: watch::Sender<Status>,
     /// Publishes the LSN of the last completed checkpoint to the sequencer.
@@ -103,7 +113,7 @@ impl Checkpointer {
 
     /// The second phase of a checkpoint: writes the batch to the KV store. The journal up to the batch's LSN is then
     /// obsolete.
-    pub(super) fn write_to_store(&mut self, job: Job) -> Result<(), Failure> {
+    pub fn write_to_store(&mut self, job: Job) -> Result<(), Failure> {
         let Job { mut batch, segments, excess_spares } = job;
         let stored_lsn = Lsn(self.progress.stored_lsn.load(Ordering::Acquire));
         assert!(batch.lsn >= stored_lsn, "the KV store never goes back to an earlier LSN");
@@ -115,7 +125,9 @@ impl Checkpointer {
         self.reserve_for(&changes).map_err(|error| Failure::store(&error))?;
         self.store.checkpoint(batch.lsn, &changes).map_err(|error| Failure::store(&error))?;
         drop(changes);
-        segments.complete();
+        if let Some(segments) = segments {
+            segments.complete();
+        }
 
         self.metrics.store.set_health(self.store.health());
         // The sequencer must know the new free space before it admits more changes.
@@ -144,6 +156,6 @@ impl Checkpointer {
 
 /// The first phase of a checkpoint: syncs the segments, so that each log is durable up to the end offset that the KV
 /// store is about to record.
-pub(super) fn sync_segments(job: &Job) -> Result<(), Failure> {
-    Ok(job.segments.run()?)
+pub fn sync_segments(job: &Job) -> Result<(), Failure> {
+    job.segments.as_ref().map_or(Ok(()), |segments| segments.sync())
 }

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use streamkeeper_base::config::Config;
-use streamkeeper_base::memory::Purpose;
 use streamkeeper_base::types::Lsn;
+use streamkeeper_platform::budget::{Budget, Purpose};
 use streamkeeper_storage::journal;
 
 use crate::Durability;
@@ -34,9 +34,9 @@ pub(crate) const QUIET_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
 /// Checkpoint triggers and journal size limits.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct CheckpointPolicy {
+pub struct CheckpointPolicy {
     /// Checkpoint when the changed keys use this much memory.
-    pub(crate) dirty_bytes: usize,
+    pub dirty_bytes: usize,
     /// Checkpoint when the journal's growth or the appended record batches reach this size, counted from the start of
     /// the previous checkpoint. The batches count because recovery has to read them as well as the journal.
     pub(crate) journal_bytes: u64,
@@ -56,7 +56,7 @@ pub(crate) struct CheckpointPolicy {
 
 impl CheckpointPolicy {
     /// Derives the policy from the configuration. The limit on changed keys scales with the memory budget.
-    pub(crate) fn of(config: &Config) -> Self {
+    pub fn of(config: &Config) -> Self {
         let max_bytes = u64::try_from(config.journal_max_bytes).unwrap_or(u64::MAX);
         let file_bytes = (max_bytes / FILES).min(FILE_BYTES_MAX);
         let interval_ms = config.checkpoint_interval_ms;
@@ -65,7 +65,7 @@ impl CheckpointPolicy {
         // With relaxed durability, the interval bounds the loss of data.
         let may_postpone = is_default_interval && Durability::configured(config) == Durability::Synced;
         Self {
-            dirty_bytes: (config.memory_budget().pool(Purpose::LogCache).capacity() / 2).clamp(MIB, 8 * MIB),
+            dirty_bytes: (Budget::of(config).pool(Purpose::LogCache).capacity() / 2).clamp(MIB, 8 * MIB),
             // Recycling files early makes syncs cheaper, because writing to a recycled file does not change its length.
             journal_bytes: max_bytes / 4,
             journal_bytes_max: max_bytes - MARGIN_FILES * file_bytes,

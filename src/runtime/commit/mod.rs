@@ -2,7 +2,7 @@
 //!
 //! The sequencer queues [`CommitBatch`]es, and the committer handles them in two steps:
 //!
-//! 1. It *stages* the queued batches: the [`Appender`] appends their record batches to the logs, and the [`SyncPool`]
+//! 1. It *stages* the queued batches: [`Logs::append`] appends their record batches, and the [`SyncPool`]
 //!    starts to sync the large ones.
 //! 2. It *commits* the leading staged batches whose syncs have completed: it writes them to the journal and syncs it once.
 //!
@@ -12,9 +12,8 @@
 //! A failed write is fatal, because the state of the disk is unknown after a failed fsync. Pending requests fail, the
 //! broker exits, and the next startup recovers everything that was synced.
 
-pub(super) mod appender;
-mod pause;
-pub(super) mod staged;
+pub mod logs;
+pub mod staged;
 mod sync_pool;
 
 use std::sync::Arc;
@@ -22,64 +21,55 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 
-use streamkeeper_base::memory::Reservation;
-use streamkeeper_base::types::{AccessImage, Lsn, MetadataImage, Offset, TopicPartition};
-use streamkeeper_state::registry::RegistryImage;
+use streamkeeper_base::types::{Lsn, MetadataImage, TopicId};
+use streamkeeper_platform::budget::Reservation;
 use streamkeeper_storage::journal::{Entry, Item, Journal};
-use streamkeeper_storage::log::{LogSync, Logs};
 use streamkeeper_storage::store::LossMarker;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::checkpoint::view::ViewRequest;
-use super::checkpoint::{self, CheckpointBatch, Work};
+use super::checkpoint::{self, AtCheckpoint, CheckpointBatch, Work};
 use super::disk_space::DiskMonitor;
-use super::engine::LogUpdate;
 use super::engine::inputs::{Outcome, Pause};
 use super::progress::Progress;
-use super::{Durability, Failure, Status, Unavailable};
+use super::{Durability, Extension, Failure, Status, Unavailable};
 use crate::history::{self, History};
 use crate::metrics::Metrics;
-use appender::Appender;
+use logs::{LogSync, Logs, Update};
 use staged::{StagedBatches, SyncJob};
 use sync_pool::SyncPool;
 
 /// The result of one pass of the sequencer, to be made durable by the committer.
 #[derive(Default)]
-pub(super) struct CommitBatch {
+pub struct CommitBatch<X: Extension> {
     /// The journal entries, in LSN order.
-    pub(super) entries: Vec<Entry>,
+    pub entries: Vec<Entry>,
     /// How much smaller the entries have become because references have replaced their record batches.
     pub(super) bypassed_bytes: usize,
     /// The memory reservations of the requests in this batch.
     pub(super) memory: Vec<Arc<Reservation>>,
     /// Replies that depend on these entries, or on earlier entries that are not durable yet.
-    pub(super) replies: Vec<(oneshot::Sender<Outcome>, Outcome)>,
-    /// The updates to publish to log readers once the entries are durable.
-    pub(super) log_updates: Vec<LogUpdate>,
+    pub replies: Vec<(oneshot::Sender<Outcome<X>>, Outcome<X>)>,
+    /// The updates to publish to readers once the entries are durable.
+    pub updates: Vec<Update<X>>,
+    pub deleted_topics: Vec<TopicId>,
     /// The events to add to the history once the entries are durable.
     pub(super) events: Vec<history::Event>,
     /// The new metadata image, if it changed.
-    pub(super) image: Option<Arc<MetadataImage>>,
-    /// The new ACLs, credentials and quotas, if they changed.
-    pub(super) access: Option<Arc<AccessImage>>,
-    /// The new schemas and subjects, if they changed.
-    pub(super) registry: Option<Arc<RegistryImage>>,
+    pub image: Option<Arc<MetadataImage>>,
     /// A checkpoint to start, covering everything up to the end of this batch.
     pub(super) checkpoint: Option<CheckpointBatch>,
     /// Makes the committer recycle old journal files even if the batch is otherwise empty.
     pub(super) may_recycle: bool,
-    /// Active segments to roll, each identified by its partition and base offset.
-    pub(super) rolls: Vec<(TopicPartition, Offset)>,
     /// A request to pause all writes after this batch.
     pub(super) pause: Option<Pause>,
-    /// Requests for a view of the data as of the end of this batch. Every change up to that point is covered by this
+    /// Work on the data as of the end of this batch. Every change up to that point is covered by this
     /// batch's checkpoint or by an earlier one.
-    pub(super) backups: Vec<ViewRequest>,
+    pub(super) at_checkpoint: Vec<AtCheckpoint>,
 }
 
-impl CommitBatch {
+impl<X: Extension> CommitBatch<X> {
     /// Merges `first` with the batches queued after it, for one group commit.
-    pub(super) fn merge_queued(first: Self, queue: &mut mpsc::Receiver<Self>) -> Self {
+    pub fn merge_queued(first: Self, queue: &mut mpsc::Receiver<Self>) -> Self {
         first.merge_all(|| queue.try_recv().ok())
     }
 
@@ -93,35 +83,30 @@ impl CommitBatch {
             self.bypassed_bytes += next.bypassed_bytes;
             self.memory.extend(next.memory);
             self.replies.extend(next.replies);
-            self.log_updates.extend(next.log_updates);
+            self.updates.extend(next.updates);
+            self.deleted_topics.extend(next.deleted_topics);
             self.events.extend(next.events);
-            self.rolls.extend(next.rolls);
             self.image = next.image.or(self.image);
-            self.access = next.access.or(self.access);
-            self.registry = next.registry.or(self.registry);
             self.checkpoint = next.checkpoint;
             self.pause = next.pause;
-            self.backups = next.backups;
+            self.at_checkpoint = next.at_checkpoint;
         }
         self
     }
 
-    /// Whether the batch has a checkpoint, a pause or a backup, each of which must see no later entries.
+    /// Whether the batch has a checkpoint, a pause or work at a checkpoint, each of which must see no later entries.
     fn ends_group_commit(&self) -> bool {
-        self.checkpoint.is_some() || self.pause.is_some() || !self.backups.is_empty()
+        self.checkpoint.is_some() || self.pause.is_some() || !self.at_checkpoint.is_empty()
     }
 
     /// Whether there is nothing for the committer to do.
-    pub(super) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
             && self.replies.is_empty()
-            && self.log_updates.is_empty()
+            && self.updates.is_empty()
             && self.events.is_empty()
             && self.image.is_none()
-            && self.access.is_none()
-            && self.registry.is_none()
             && !self.may_recycle
-            && self.rolls.is_empty()
             && !self.ends_group_commit()
     }
 }
@@ -130,17 +115,17 @@ impl CommitBatch {
 const GROUP_COMMIT_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// A fatal error, with the batch whose requests must be failed.
-pub(super) type CommitError = Box<(CommitBatch, Failure)>;
+pub(super) type CommitError<X> = Box<(CommitBatch<X>, Failure)>;
 
 /// A fatal error that leaves no batch with requests to fail.
-fn without_batch(failure: Failure) -> CommitError {
+fn without_batch<X: Extension>(failure: Failure) -> CommitError<X> {
     Box::new((CommitBatch::default(), failure))
 }
 
 /// What wakes the committer.
 #[allow(clippy::large_enum_variant, reason = "events are not stored")]
-enum Event {
-    Queued(CommitBatch),
+enum Event<X: Extension> {
+    Queued(CommitBatch<X>),
     /// The syncs of the first staged batch have completed.
     Synced,
 }
@@ -155,17 +140,14 @@ impl Wake for Unpark {
 }
 
 /// The state of the committer thread.
-pub(super) struct Committer {
+pub struct Committer<X: Extension> {
     pub(super) journal: Journal,
-    pub(super) batches: mpsc::Receiver<CommitBatch>,
-    pub(super) appender: Appender,
-    pub(super) staged: StagedBatches,
+    pub batches: mpsc::Receiver<CommitBatch<X>>,
+    pub logs: X::Logs,
+    pub staged: StagedBatches<X>,
     pub(super) checkpoints: mpsc::Sender<Work>,
-    pub(super) logs: Arc<Logs>,
-    pub(super) progress: Arc<Progress>,
-    pub(super) image: watch::Sender<Arc<MetadataImage>>,
-    pub(super) access: watch::Sender<Arc<AccessImage>>,
-    pub(super) registry: watch::Sender<Arc<RegistryImage>>,
+    pub progress: Arc<Progress>,
+    pub image: watch::Sender<Arc<MetadataImage>>,
     /// The LSN of the last change that is visible to all readers.
     pub(super) published_lsn: watch::Sender<Lsn>,
     /// The LSN of the last checkpoint sent to the checkpointer.
@@ -178,11 +160,11 @@ pub(super) struct Committer {
     pub(super) history: Option<Arc<History>>,
     /// Set to simulate a crash: the committer exits without writing the queued batches.
     pub(super) crashed: Arc<AtomicBool>,
-    pub(super) space: Arc<DiskMonitor>,
+    pub space: Arc<DiskMonitor>,
     pub(super) metrics: Arc<Metrics>,
 }
 
-impl Committer {
+impl<X: Extension> Committer<X> {
     /// Runs until the sequencer has exited and all its batches are durable, or until a write fails.
     pub(super) fn run(mut self) {
         let mut pool = SyncPool::default();
@@ -216,7 +198,7 @@ impl Committer {
     }
 
     /// Waits for something to do. Returns `None` once the sequencer has exited and nothing is staged.
-    fn next_event(&mut self, waker: &Waker) -> Option<Event> {
+    fn next_event(&mut self, waker: &Waker) -> Option<Event<X>> {
         let context = &mut Context::from_waker(waker);
         loop {
             if self.staged.has_capacity() {
@@ -233,7 +215,7 @@ impl Committer {
         }
     }
 
-    fn handle(&mut self, event: Event, pool: &mut SyncPool) -> Result<(), CommitError> {
+    fn handle(&mut self, event: Event<X>, pool: &mut SyncPool) -> Result<(), CommitError<X>> {
         if let Event::Queued(first) = event {
             let jobs = self.stage(first)?;
             pool.submit(jobs, self.staged.pending_syncs());
@@ -242,7 +224,7 @@ impl Committer {
     }
 
     /// Stages `first` and the batches queued after it. The caller must run the returned jobs.
-    pub(super) fn stage(&mut self, first: CommitBatch) -> Result<Vec<SyncJob>, CommitError> {
+    pub fn stage(&mut self, first: CommitBatch<X>) -> Result<Vec<SyncJob>, CommitError<X>> {
         let mut batch = CommitBatch::merge_queued(first, &mut self.batches);
         // Recycle before the write as well as after it. The sequencer may have accepted this batch only because a
         // checkpoint made old journal files recyclable.
@@ -255,17 +237,17 @@ impl Committer {
         }
     }
 
-    fn append(&mut self, batch: &mut CommitBatch) -> Result<Vec<LogSync>, Failure> {
+    fn append(&mut self, batch: &mut CommitBatch<X>) -> Result<Vec<LogSync>, Failure> {
         let bytes_before = total_bytes(&batch.entries);
         let image = Arc::clone(&self.image.borrow());
-        let syncs = self.appender.append(&mut batch.entries, &image)?;
+        let syncs = self.logs.append(&mut batch.entries, &image)?;
         batch.bypassed_bytes = bytes_before - total_bytes(&batch.entries);
         Ok(syncs)
     }
 
     /// Performs one group commit, if the first staged batch is synced: makes that batch and the synced ones after it
     /// durable, then sends their replies.
-    pub(super) fn group_commit(&mut self) -> Result<(), CommitError> {
+    pub fn group_commit(&mut self) -> Result<(), CommitError<X>> {
         let synced = self.staged.pop_synced().map_err(without_batch)?;
         let Some(first) = synced else { return Ok(()) };
         // If the sync of a later batch has failed, merging stops there. The next group commit reports that failure.
@@ -288,7 +270,10 @@ impl Committer {
 
         self.recycle().map_err(without_batch)?;
         if let Some(pause) = pause {
-            pause.block(self.last_checkpoint);
+            let is_caller_waiting = pause.begun.send(self.last_checkpoint).is_ok();
+            if is_caller_waiting {
+                let _ = pause.ended.blocking_recv();
+            }
         }
         Ok(())
     }
@@ -314,7 +299,7 @@ impl Committer {
         Ok(())
     }
 
-    fn write(&mut self, batch: &CommitBatch) -> Result<(), Failure> {
+    fn write(&mut self, batch: &CommitBatch<X>) -> Result<(), Failure> {
         let entries = &batch.entries;
         let Some(last_lsn) = entries.last().map(|entry| entry.lsn) else { return Ok(()) };
         let bytes = u64::try_from(total_bytes(entries) + batch.bypassed_bytes).unwrap_or(u64::MAX);
@@ -324,9 +309,7 @@ impl Committer {
         if self.durability == Durability::Synced {
             self.sync()?;
         }
-        if batch.registry.is_some() {
-            // Sync a schema even with relaxed durability. Serializers cache its id, so losing the schema would make all
-            // their later records unreadable.
+        if batch.updates.iter().any(X::Logs::needs_sync) {
             self.sync_everything()?;
         }
         if let Some(marker) = &self.loss_marker {
@@ -355,33 +338,16 @@ impl Committer {
     /// recovery mistake a deleted batch for a torn batch.
     fn sync_everything(&mut self) -> Result<(), Failure> {
         if self.durability != Durability::Synced {
-            let writer = &mut self.appender.writer;
-            writer.sync_partitions(&writer.partitions())?;
+            self.logs.sync()?;
             self.journal.seal()?;
         }
         Ok(())
     }
 
     /// Publishes a durable batch to readers, sends its replies and starts its checkpoint, if it has one.
-    fn publish(&mut self, committed: CommitBatch) -> Result<(), Failure> {
-        let mut deleted_topics = Vec::new();
-        for update in committed.log_updates {
-            update.publish(&self.logs);
-            match update {
-                LogUpdate::LogStart(partition, start) => self.appender.writer.raise_log_start(partition, start),
-                LogUpdate::TopicDeleted(topic) => deleted_topics.push(topic),
-                LogUpdate::LogEnd { .. } | LogUpdate::Aborted(..) | LogUpdate::AbortedForgotten(..) => {}
-            }
-        }
-        for (partition, base_offset) in committed.rolls {
-            self.appender.writer.roll(partition, base_offset)?;
-        }
-
-        if let Some(access) = committed.access {
-            self.access.send_replace(access);
-        }
-        if let Some(registry) = committed.registry {
-            self.registry.send_replace(registry);
+    fn publish(&mut self, committed: CommitBatch<X>) -> Result<(), Failure> {
+        for update in committed.updates {
+            self.logs.publish(update)?;
         }
         if let Some(image) = committed.image {
             self.image.send_replace(image);
@@ -400,19 +366,18 @@ impl Committer {
             let _ = sender.send(outcome);
         }
 
-        if !deleted_topics.is_empty() {
+        if !committed.deleted_topics.is_empty() {
             self.sync_everything()?;
-            for topic in deleted_topics {
-                self.appender.writer.delete_topic(topic);
+            for topic in committed.deleted_topics {
+                self.logs.delete_topic(topic);
             }
         }
         if let Some(checkpoint_batch) = committed.checkpoint {
             self.start_checkpoint(checkpoint_batch)?;
         }
-        for request in committed.backups {
-            let work = request.into_work(self.appender.writer.segment_files());
-            // If the queue is full, the backup fails and commits go on.
-            let _ = self.checkpoints.try_send(work);
+        for AtCheckpoint(begin) in committed.at_checkpoint {
+            // If the queue is full, the work is dropped and commits go on.
+            let _ = self.checkpoints.try_send(Work::Task(begin()));
         }
         Ok(())
     }
@@ -422,7 +387,7 @@ impl Committer {
         assert_eq!(checkpoint_batch.lsn, durable_lsn, "a checkpoint covers exactly the journaled changes");
         assert!(self.staged.is_empty(), "the logs have no batches beyond the checkpoint");
 
-        if self.appender.writer.has_pending_deletes() {
+        if self.logs.has_pending_deletes() {
             self.sync_everything()?;
         }
         if self.durability == Durability::Relaxed {
@@ -430,7 +395,7 @@ impl Committer {
             self.sync()?;
         }
 
-        let segments = self.appender.writer.begin_checkpoint(checkpoint_batch.lsn);
+        let segments = self.logs.begin_checkpoint(checkpoint_batch.lsn);
         self.last_checkpoint = checkpoint_batch.lsn;
         let excess_spares = self.journal.take_excess_spares();
         let job = checkpoint::Job { batch: checkpoint_batch, segments, excess_spares };
@@ -441,7 +406,7 @@ impl Committer {
 
     /// Fails `batch` and all staged and queued batches. Nothing is retried, because the state of the disk is unknown after a
     /// failed sync.
-    fn fail(mut self, batch: CommitBatch, failure: Failure) {
+    fn fail(mut self, batch: CommitBatch<X>, failure: Failure) {
         tracing::error!(%failure, "write failed; the broker is shutting down. {}", self.durability.after_failure());
         self.status.send_replace(Status::Failed(failure));
         self.batches.close();
@@ -455,7 +420,7 @@ impl Committer {
     }
 }
 
-pub(super) fn total_bytes(entries: &[Entry]) -> usize {
+pub fn total_bytes(entries: &[Entry]) -> usize {
     entries.iter().flat_map(|entry| &entry.items).map(item_bytes).sum()
 }
 

@@ -5,11 +5,11 @@ use std::collections::VecDeque;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker, ready};
 
-use streamkeeper_storage::log::{LogError, LogSync};
 use tokio::sync::oneshot;
 
 use super::CommitBatch;
-use crate::Failure;
+use super::logs::LogSync;
+use crate::{Extension, Failure};
 
 /// No further batch is staged while this many syncs are pending. Each of them may keep a file open.
 pub(super) const SYNCS_MAX: usize = 8;
@@ -17,38 +17,37 @@ pub(super) const SYNCS_MAX: usize = 8;
 const BATCHES_MAX: usize = 16;
 
 /// A sync that a staged batch waits for. Any thread may run it.
-pub(crate) struct SyncJob {
+pub struct SyncJob {
     sync: LogSync,
-    result: oneshot::Sender<Result<(), LogError>>,
+    result: oneshot::Sender<Result<(), Failure>>,
 }
 
 impl SyncJob {
-    pub(crate) fn run(self) {
+    pub fn run(self) {
         // The committer is gone if it has failed or crashed.
-        let _ = self.result.send(self.sync.run());
+        let _ = self.result.send((self.sync)());
     }
 }
 
 /// Batches whose record batches have been appended to the logs, and whose entries are not in the journal yet.
 #[derive(Default)]
-pub(crate) struct StagedBatches(VecDeque<Staged>);
+pub struct StagedBatches<X: Extension>(VecDeque<Staged<X>>);
 
-struct Staged {
-    batch: CommitBatch,
+struct Staged<X: Extension> {
+    batch: CommitBatch<X>,
     /// The results of the syncs that are not known to have completed.
-    pending: Vec<oneshot::Receiver<Result<(), LogError>>>,
+    pending: Vec<oneshot::Receiver<Result<(), Failure>>>,
     failure: Option<Failure>,
 }
 
-impl Staged {
+impl<X: Extension> Staged<X> {
     /// Ready once all syncs have succeeded or one has failed.
     fn poll_syncs(&mut self, context: &mut Context<'_>) -> Poll<()> {
         while self.failure.is_none()
             && let Some(result) = self.pending.last_mut()
         {
             self.failure = match ready!(Pin::new(result).poll(context)) {
-                Ok(Ok(())) => None,
-                Ok(Err(error)) => Some(Failure::from(error)),
+                Ok(result) => result.err(),
                 Err(_) => Some(Failure::panicked("segment sync")),
             };
             self.pending.pop();
@@ -57,9 +56,9 @@ impl Staged {
     }
 }
 
-impl StagedBatches {
+impl<X: Extension> StagedBatches<X> {
     /// Adds a batch that must not be journaled before `syncs` have run, and returns the jobs that run them.
-    pub(super) fn push(&mut self, batch: CommitBatch, syncs: Vec<LogSync>) -> Vec<SyncJob> {
+    pub fn push(&mut self, batch: CommitBatch<X>, syncs: Vec<LogSync>) -> Vec<SyncJob> {
         let mut jobs = Vec::with_capacity(syncs.len());
         let mut pending = Vec::with_capacity(syncs.len());
         for sync in syncs {
@@ -71,12 +70,12 @@ impl StagedBatches {
         jobs
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Whether another batch may be staged now.
-    pub(crate) fn has_capacity(&self) -> bool {
+    pub fn has_capacity(&self) -> bool {
         if self.0.back().is_some_and(|last| last.batch.ends_group_commit()) {
             return false;
         }
@@ -98,7 +97,7 @@ impl StagedBatches {
 
     /// Removes the first batch if its syncs have succeeded. A batch whose sync has failed stays at the front, so every
     /// later call returns the same failure.
-    pub(super) fn pop_synced(&mut self) -> Result<Option<CommitBatch>, Failure> {
+    pub(super) fn pop_synced(&mut self) -> Result<Option<CommitBatch<X>>, Failure> {
         let Some(first) = self.0.front_mut() else { return Ok(None) };
         if first.poll_syncs(&mut Context::from_waker(Waker::noop())).is_pending() {
             return Ok(None);
@@ -110,7 +109,7 @@ impl StagedBatches {
     }
 
     /// Removes all batches, whether or not they are synced.
-    pub(super) fn drain(&mut self) -> impl Iterator<Item = CommitBatch> {
+    pub(super) fn drain(&mut self) -> impl Iterator<Item = CommitBatch<X>> {
         self.0.drain(..).map(|staged| staged.batch)
     }
 }

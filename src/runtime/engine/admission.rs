@@ -1,34 +1,23 @@
 //! Admission control for clients' inputs. The broker's own appends, such as dead letters, are always written.
 //!
-//! A batch is rejected if there is no memory for the partition state that it adds.
-//!
 //! While the disk is nearly full, records, commits and the other inputs that grow the data are rejected.
 //! Inputs that free disk space are still accepted (deletions, `DeleteRecords`, retention). So are inputs whose size is
 //! bounded by the existing state: heartbeats and ending a transaction. Changes to configs and permissions are accepted
 //! because an operator needs them to recover. Members can join their groups until half of the minimum is used up, so
 //! that a restarted consumer can still read.
 
-use streamkeeper_base::types::{ErrorCode, Lsn, Offset};
+use streamkeeper_base::types::Lsn;
 use streamkeeper_protocol::any_of;
 use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
 use streamkeeper_state::coordinator::Input as Groups;
-use streamkeeper_state::{ReplyTo, metadata, partitions, registry, transactions};
+use streamkeeper_state::{ReplyTo, metadata, transactions};
 
-use super::{Engine, OutgoingReply, Step, offsets_topic};
-use crate::{Input, Reply, Unavailable};
+use super::{Engine, Extension, OutgoingReply, Step};
+use crate::{Input, Unavailable};
 
-impl Engine {
+impl<X: Extension> Engine<X> {
     /// Returns the input if it is admitted. Otherwise fails the caller's request and returns `None`.
-    pub(crate) fn admit(&mut self, input: Input, caller: Option<ReplyTo>, step: &mut Step) -> Option<Input> {
-        if let Some(append) = append_of(&input)
-            && !self.partitions.hard.has_memory_for(&self.env, append)
-        {
-            let reply =
-                partitions::Reply::Rejected { error: ErrorCode::KafkaStorageError, log_start_offset: Offset(-1) };
-            self.finish(Vec::new(), self.last_lsn, vec![(append.to, reply)], Reply::Partitions, step);
-            return None;
-        }
-
+    pub(crate) fn admit(&mut self, input: Input<X>, caller: Option<ReplyTo>, step: &mut Step<X>) -> Option<Input<X>> {
         let Some(low_space) = self.low_disk_space else { return Some(input) };
         if !(grows_data(&input) || low_space.is_half_used && is_join(&input)) {
             return Some(input);
@@ -49,15 +38,7 @@ impl Engine {
     }
 }
 
-/// The batch that a client's input appends, if any.
-pub(crate) fn append_of(input: &Input) -> Option<&partitions::Append> {
-    match input {
-        Input::Partitions(partitions::Input::Append(append)) | Input::TransactionalAppend(_, append) => Some(append),
-        _ => None,
-    }
-}
-
-fn is_join(input: &Input) -> bool {
+fn is_join<X: Extension>(input: &Input<X>) -> bool {
     let Input::Coordinator(input) = input else { return false };
     match input {
         Groups::JoinGroup(_) | Groups::StreamsGroupJoin(_) => true,
@@ -69,41 +50,18 @@ fn is_join(input: &Input) -> bool {
     }
 }
 
-fn grows_data(input: &Input) -> bool {
+fn grows_data<X: Extension>(input: &Input<X>) -> bool {
     match input {
-        Input::TransactionalAppend(..) | Input::TxnOffsetCommit(_) => true,
+        Input::TxnOffsetCommit(_) => true,
         Input::Requested(_, input) => grows_data(input),
-        // Changes to ACLs and quotas are admitted because they can block or throttle a client that fills the disk.
-        // Share partition inputs are admitted because draining a share group's queue helps to free space.
-        Input::Access(_)
-        | Input::SharePartitions(_)
-        | Input::RemoveOrphanedShares { .. }
-        | Input::DescribeShareGroupOffsets(_)
-        | Input::Explain { .. }
+        Input::Extension(input) => X::grows_data(input),
+        Input::Explain { .. }
         | Input::GroupStats { .. }
         | Input::CatchUp { .. }
         | Input::ExpireNow { .. }
-        | Input::Retention { .. }
-        | Input::Remote(_)
         | Input::Checkpoint(_)
-        | Input::Backup(_)
+        | Input::AtCheckpoint(_)
         | Input::Pause(_) => false,
-        Input::Registry(input) => {
-            matches!(input, registry::Input::Change { change: registry::Change::Register(_), .. })
-        }
-        Input::CompleteDeadLetters { append, .. } => append.is_some(),
-        Input::OffsetsTopic { input, .. } => !matches!(input, offsets_topic::Input::Subscribe),
-        Input::Partitions(input) => match input {
-            partitions::Input::Append(_) => true,
-            partitions::Input::WriteMarker { .. }
-            | partitions::Input::DescribeProducers { .. }
-            | partitions::Input::AdvanceLogStartOffset { .. }
-            | partitions::Input::RemoveAborted { .. }
-            | partitions::Input::ExpireAborted
-            | partitions::Input::ExpireProducers
-            | partitions::Input::RemoveProducers
-            | partitions::Input::MarkRollback(_) => false,
-        },
         Input::Transactions(input) => match input {
             // With a transactional id, the request makes the broker store that id. Without one, the producer is about
             // to write records.
@@ -151,10 +109,11 @@ mod tests {
 
     use super::*;
     use crate::disk_space::LowDiskSpace;
+    use crate::standalone::Standalone;
 
     #[test]
     fn streams_group_receives_the_reason_its_internal_topics_were_not_created() {
-        let mut engine = Engine::new(Env::new(Arc::default(), Rng::from_seed(1), TimestampMs(0)));
+        let mut engine = Engine::<Standalone>::new(Env::new(Arc::default(), Rng::from_seed(1), TimestampMs(0)));
         engine.set_low_disk_space(Some(LowDiskSpace { usable_bytes: 0, floor_bytes: 1 << 20, is_half_used: false }));
         let topic = metadata::TopicSpec {
             name: "app-changelog".into(),

@@ -7,7 +7,7 @@ use streamkeeper_base::types::{ErrorCode, Lsn};
 use streamkeeper_state::ReplyTo;
 use streamkeeper_storage::journal::Item;
 
-use super::{Engine, OutgoingReply, Step};
+use super::{Engine, Extension, OutgoingReply, Step};
 use crate::{Unavailable, persist};
 
 /// The caller to reject if a decision is too large, and the error that it gets.
@@ -15,24 +15,24 @@ use crate::{Unavailable, persist};
 /// Only a decision that has left the soft state unchanged can be rejected. The state machines themselves keep all other
 /// decisions small (see `state/limits.rs`).
 #[derive(Clone, Copy)]
-pub(super) struct Rejection {
+pub struct Rejection {
     pub(super) to: ReplyTo,
     pub(super) error: ErrorCode,
 }
 
 impl Rejection {
-    pub(super) fn of(caller: Option<ReplyTo>, error: Option<ErrorCode>) -> Option<Self> {
+    pub fn of(caller: Option<ReplyTo>, error: Option<ErrorCode>) -> Option<Self> {
         Some(Self { to: caller?, error: error? })
     }
 }
 
-impl Engine {
+impl<X: Extension> Engine<X> {
     /// Collects a decision's items. If they exceed the limit and there is a `rejection`, sends that and returns `None`.
-    pub(super) fn encode(
+    pub fn encode(
         &self,
         items: impl Iterator<Item = Item>,
         rejection: Option<Rejection>,
-        step: &mut Step,
+        step: &mut Step<X>,
     ) -> Option<Vec<Item>> {
         let Some(Rejection { to, error }) = rejection else { return Some(items.collect()) };
         let mut allowance = self.env.limits.decision();

@@ -4,20 +4,12 @@ use streamkeeper_base::types::ErrorCode;
 use streamkeeper_protocol::apis::Membership;
 use streamkeeper_state::CheckedResponse;
 
-use super::Engine;
-use crate::{PredecessorState, Reply};
-
-impl Engine {
-    /// Marks the engine as a successor and skips the producer ids that the predecessor may have assigned.
-    pub(crate) fn become_successor(&mut self, predecessor: &PredecessorState) {
-        self.is_successor = true;
-        self.transactions.soft.skip_producer_ids(predecessor.producer_ids_below);
-    }
-}
+use super::Extension;
+use crate::Reply;
 
 /// Converts a successor's coordinator response to a reply. Clients treat `GROUP_ID_NOT_FOUND` as fatal but rejoin on
 /// `UNKNOWN_MEMBER_ID`, so a heartbeat response gets the latter instead.
-pub(super) fn successor_reply(response: CheckedResponse) -> Reply {
+pub(super) fn successor_reply<X: Extension>(response: CheckedResponse) -> Reply<X> {
     let mut response = response.into_inner();
     let is_heartbeat = match response.api().membership() {
         Membership::EpochHeartbeat => true,

@@ -3,8 +3,9 @@
 use streamkeeper_base::types::Rng;
 
 use super::*;
+use crate::standalone::Standalone;
 
-fn engine() -> Engine {
+fn engine() -> Engine<Standalone> {
     let env = Env::new(Arc::default(), Rng::from_seed(1), TimestampMs(0));
     Engine::new(env)
 }
@@ -14,13 +15,13 @@ fn engine() -> Engine {
 fn checked_build_does_not_catch_a_panic_without_a_caller() {
     let mut engine = engine();
     let fail = |_: &Coordinator, _: &mut _, _: &mut _| panic!("a failed assertion");
-    catch_panic::<_, ()>(&mut engine.coordinator, &mut engine.env, None, None, &mut Step::default(), fail);
+    catch_panic::<_, Standalone, ()>(&mut engine.coordinator, &mut engine.env, None, None, &mut Step::default(), fail);
 }
 
 #[test]
 fn caught_panic_fails_its_caller_and_rebuilds_the_timers() {
     let mut engine = engine();
-    let mut step = Step::default();
+    let mut step = Step::<Standalone>::default();
     assert_eq!(engine.next_deadline(), None);
     recover_from_panic(&mut engine.transactions, &mut engine.env, (), Some(ReplyTo(7)), &mut step);
     assert!(matches!(step.replies[..], [OutgoingReply { to: ReplyTo(7), outcome: Err(Unavailable::Panicked), .. }]));

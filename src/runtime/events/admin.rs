@@ -1,17 +1,15 @@
-//! Log lines for changes to topics, configs, ACLs, users, quotas and subjects.
+//! Log lines for changes to topics and configs.
 
 use std::collections::BTreeMap;
 
 use streamkeeper_base::config::{BROKER_KEYS, GROUP_KEYS, GroupConfig, Key, TOPIC_KEYS};
 use streamkeeper_base::types::{MetadataImage, TopicId};
 use streamkeeper_protocol::shortened;
-use streamkeeper_state::access::{self, AccessControl};
 use streamkeeper_state::metadata::{ConfigValue, Record, TopicValue};
-use streamkeeper_state::registry::{self, RegistryImage, SubjectConfigValue};
-use tracing::field::{debug, display};
+use tracing::field::display;
 
-use super::event::event;
 use super::{Events, truncated};
+use crate::event;
 
 type Configs = BTreeMap<String, String>;
 
@@ -96,80 +94,6 @@ fn config_changes(before: &Configs, after: &Configs, keys: &[Key]) -> Option<Str
         return None;
     }
     Some(shortened(changes.join(", ")))
-}
-
-/// Logs what `record` is about to change in `image`.
-pub(crate) fn log_registry(events: &mut Events, image: &RegistryImage, record: &registry::Record) {
-    match record {
-        registry::Record::SubjectVersion { subject, version, value } => {
-            let change = match value {
-                Some(value) if value.deleted => "soft-deleted",
-                Some(_) => "registered",
-                None => "deleted permanently",
-            };
-            event!(
-                events,
-                subject = truncated(subject),
-                version = *version,
-                id = value.map(|value| value.id),
-                "schema {change}"
-            );
-        }
-        registry::Record::SubjectConfig { subject, value } => {
-            let SubjectConfigValue { settings, mode } = &value.clone().unwrap_or_default();
-            let before = image.own_config(subject);
-            if *settings == before.settings && *mode == before.mode {
-                return;
-            }
-            let compatibility = settings.compatibility.map(debug);
-            let normalize = settings.normalize;
-            let mode = mode.map(debug);
-            event!(
-                events,
-                subject = truncated(subject),
-                compatibility,
-                normalize,
-                mode,
-                "schema registry settings changed"
-            );
-        }
-        _ => {}
-    }
-}
-
-/// Logs what `record` is about to change in `state`.
-pub(crate) fn log_access(events: &mut Events, state: &AccessControl, record: &access::Record) {
-    match record {
-        access::Record::Acl { id, value } => {
-            let Some(acl) = value.as_ref().or_else(|| state.acl(*id)) else { return };
-            let change = if value.is_some() { "created" } else { "deleted" };
-            event!(
-                events,
-                principal = truncated(&acl.principal),
-                host = truncated(&acl.host),
-                permission = debug(acl.permission_type),
-                operation = debug(acl.operation),
-                resource = debug(acl.resource_type),
-                pattern = debug(acl.pattern_type),
-                name = truncated(&acl.resource_name),
-                "ACL {change}"
-            );
-        }
-        access::Record::ScramCredentials { user, value: Some(credentials) } if !credentials.is_empty() => {
-            event!(events, user = truncated(user), mechanisms = debug(credentials.keys()), "SCRAM credentials changed");
-        }
-        access::Record::ScramCredentials { user, .. } => {
-            event!(events, user = truncated(user), "SCRAM credentials deleted");
-        }
-        access::Record::ClientQuota { value: Some(value), .. } => {
-            event!(events, entity = debug(&value.entity), quotas = debug(&value.quotas), "client quotas changed");
-        }
-        access::Record::ClientQuota { id, value: None } => {
-            if let Some(entity) = state.quota_entity(*id) {
-                event!(events, entity = debug(entity), "client quotas deleted");
-            }
-        }
-    }
 }
 
 #[cfg(test)]

@@ -11,12 +11,12 @@ use streamkeeper_state::coordinator::streams::tasks::TaskSet;
 use streamkeeper_state::coordinator::{Coordinator, Effect, GroupType, Input, Record, Soft, TimerKey};
 use tracing::warn;
 
-use super::event::event;
 use super::{Events, truncated};
+use crate::event;
 
 /// The properties of an input that are needed to log its decision after the input has been consumed.
 #[derive(Clone, Copy)]
-pub(crate) struct Origin {
+pub struct Origin {
     /// The reason to log if the decision deletes offsets or groups.
     reason: &'static str,
     /// Whether the input can change a classic group's membership, which may happen without producing any record.

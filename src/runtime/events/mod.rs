@@ -5,33 +5,31 @@
 //! not repeat the lines. Appends, consumers' commits and transactions ended by their producer are not logged.
 //! Client-supplied text appears only in string or `Debug` fields, which the `tracing` subscriber quotes and escapes.
 
-pub(super) mod admin;
-mod event;
-pub(super) mod groups;
-pub(super) mod offsets;
+pub mod admin;
+mod entry;
+pub mod groups;
+pub mod offsets;
 
-use streamkeeper_base::types::{MetadataImage, Principal, TimestampMs};
-use streamkeeper_state::partitions::{self, PartitionStates};
+use streamkeeper_base::types::{Principal, TimestampMs};
 use streamkeeper_state::transactions::{self, TransactionCoordinator};
-use streamkeeper_state::{Decision, RequestContext, access, coordinator, metadata};
+use streamkeeper_state::{Decision, RequestContext, coordinator, metadata};
+use tracing::info_span;
 use tracing::span::EnteredSpan;
-use tracing::{debug, info_span};
 
-use super::Input;
-pub(crate) use event::Events;
-use event::event;
-pub use event::{Event, Requester};
+use super::{Extension, Input};
+use crate::event;
+pub use entry::{Event, Events, Requester};
 
 /// Maximum length of client-supplied text in a log line. Longer text is truncated.
 const TEXT_BYTES_MAX: usize = 256;
 
-pub(crate) fn truncated(text: &str) -> &str {
+pub fn truncated(text: &str) -> &str {
     text.get(..text.floor_char_boundary(TEXT_BYTES_MAX)).unwrap_or_default()
 }
 
 impl Events {
     /// Starts to collect the events of `input`.
-    pub(super) fn of(input: &Input, at_ms: TimestampMs) -> Self {
+    pub(super) fn of<X: Extension>(input: &Input<X>, at_ms: TimestampMs) -> Self {
         Self { at_ms, by: requester(input), list: Vec::new() }
     }
 
@@ -48,6 +46,10 @@ impl Events {
 }
 
 impl Requester {
+    pub fn of<R>(context: &RequestContext<R>) -> Self {
+        Self::new(context.principal.as_ref(), &context.client_id, &context.client_host)
+    }
+
     /// `host` may be in Kafka's format, with a leading slash.
     pub fn new(principal: Option<&Principal>, client_id: &str, host: &str) -> Self {
         let principal = principal.filter(|principal| **principal != Principal::default());
@@ -59,52 +61,25 @@ impl Requester {
     }
 }
 
-fn requester(input: &Input) -> Option<Requester> {
-    fn sender<R>(context: &RequestContext<R>) -> Requester {
-        Requester::new(context.principal.as_ref(), &context.client_id, &context.client_host)
-    }
+fn requester<X: Extension>(input: &Input<X>) -> Option<Requester> {
     Some(match input {
-        Input::Metadata(metadata::Input::CreateTopics(context)) => sender(context),
-        Input::Metadata(metadata::Input::DeleteTopics(context)) => sender(context),
-        Input::Metadata(metadata::Input::CreatePartitions(context)) => sender(context),
-        Input::Metadata(metadata::Input::IncrementalAlterConfigs(context)) => sender(context),
-        Input::Metadata(metadata::Input::AlterConfigs(context)) => sender(context),
-        Input::Access(access::Input::CreateAcls(context)) => sender(context),
-        Input::Access(access::Input::DeleteAcls(context)) => sender(context),
-        Input::Access(access::Input::AlterUserScramCredentials(context)) => sender(context),
-        Input::Access(access::Input::AlterClientQuotas(context)) => sender(context),
-        Input::Coordinator(coordinator::Input::DeleteGroups(context)) => sender(context),
-        Input::Coordinator(coordinator::Input::OffsetDelete(context)) => sender(context),
-        Input::Coordinator(coordinator::Input::DeleteShareGroupOffsets(context)) => sender(context),
-        Input::Coordinator(coordinator::Input::AlterShareGroupOffsets(context)) => sender(context),
-        Input::Coordinator(coordinator::Input::OffsetCommit(context)) if context.may_reset_offsets => sender(context),
-        Input::Transactions(transactions::Input::InitProducerId(context)) => sender(context),
+        Input::Metadata(metadata::Input::CreateTopics(context)) => Requester::of(context),
+        Input::Metadata(metadata::Input::DeleteTopics(context)) => Requester::of(context),
+        Input::Metadata(metadata::Input::CreatePartitions(context)) => Requester::of(context),
+        Input::Metadata(metadata::Input::IncrementalAlterConfigs(context)) => Requester::of(context),
+        Input::Metadata(metadata::Input::AlterConfigs(context)) => Requester::of(context),
+        Input::Coordinator(coordinator::Input::DeleteGroups(context)) => Requester::of(context),
+        Input::Coordinator(coordinator::Input::OffsetDelete(context)) => Requester::of(context),
+        Input::Coordinator(coordinator::Input::DeleteShareGroupOffsets(context)) => Requester::of(context),
+        Input::Coordinator(coordinator::Input::AlterShareGroupOffsets(context)) => Requester::of(context),
+        Input::Coordinator(coordinator::Input::OffsetCommit(context)) if context.may_reset_offsets => {
+            Requester::of(context)
+        }
+        Input::Transactions(transactions::Input::InitProducerId(context)) => Requester::of(context),
         Input::Requested(by, _) => Requester::clone(by),
+        Input::Extension(input) => return X::requester(input),
         _ => return None,
     })
-}
-
-/// Logs deleted records. `reason` names the cause of the new log start offset.
-pub(super) fn log_deleted_records(
-    events: &mut Events,
-    image: &MetadataImage,
-    states: &PartitionStates,
-    records: &[partitions::Record],
-    reason: &str,
-) {
-    for record in records {
-        let partitions::Record::LogStartOffset { partition, value: Some(value) } = record else { continue };
-        let topic = image.topic_name(partition.topic_id).map_or("", |name| name.as_str());
-        let from_offset = states.partition_state(*partition).log_start_offset.0;
-        let to_offset = value.log_start.0;
-        let partition = partition.partition;
-        // Log at DEBUG level for repartition topics, because Kafka Streams purges them twice a minute.
-        if topic.ends_with("-repartition") {
-            debug!(topic, partition, from_offset, to_offset, reason, "records deleted");
-        } else {
-            event!(events, topic, partition, from_offset, to_offset, reason, "records deleted");
-        }
-    }
 }
 
 /// The reason to log if this input makes the broker abort a transaction. `None` for inputs that never force an abort.

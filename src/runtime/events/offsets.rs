@@ -7,8 +7,8 @@ use streamkeeper_protocol::shortened;
 use streamkeeper_state::Decision;
 use streamkeeper_state::coordinator::{Coordinator, Effect, Record};
 
-use super::event::event;
 use super::{Events, truncated};
+use crate::event;
 
 /// Logs the offsets that an administrative request is about to change, in one line per topic.
 pub(crate) fn log_resets(

@@ -5,7 +5,7 @@ use streamkeeper_base::types::TimestampMs;
 use super::table::metrics;
 
 metrics! {
-    pub(crate) struct BackupMetrics {
+    pub struct BackupMetrics {
         last_success_seconds: IntGauge = "streamkeeper_last_backup_timestamp_seconds",
             "Unix time at which the last complete backup began, or 0 if there has been none";
         is_enabled: IntGauge = "streamkeeper_backup_enabled",
@@ -19,12 +19,12 @@ metrics! {
 }
 
 impl BackupMetrics {
-    pub(crate) fn set_enabled(&self) {
+    pub fn set_enabled(&self) {
         self.is_enabled.set(1);
     }
 
     /// Sets the outcomes that the data directory remembers.
-    pub(crate) fn set_status(&self, last_success: Option<TimestampMs>, has_failed: bool) {
+    pub fn set_status(&self, last_success: Option<TimestampMs>, has_failed: bool) {
         self.last_success_seconds.set(last_success.unwrap_or_default().0 / 1000);
         self.has_failed.set(i64::from(has_failed));
         if has_failed || last_success.is_some() {
@@ -32,13 +32,13 @@ impl BackupMetrics {
         }
     }
 
-    pub(crate) fn record_success(&self, began: TimestampMs, corrupt_files: u32) {
+    pub fn record_success(&self, began: TimestampMs, corrupt_files: u32) {
         self.set_status(Some(began), false);
         self.corrupt_files.inc_by(corrupt_files.into());
     }
 
     /// A failure is superseded if a backup that began later has succeeded.
-    pub(crate) fn record_failure(&self, is_superseded: bool) {
+    pub fn record_failure(&self, is_superseded: bool) {
         if !is_superseded {
             self.has_failed.set(1);
         }

@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use prometheus::IntGaugeVec;
+use streamkeeper_base::types::ShareMeters;
 use streamkeeper_state::coordinator::{
     self, ClassicGroupState, ConsumerGroupState, GroupType, ShareGroupState, StreamsGroupState,
 };
-use streamkeeper_state::share_partitions;
 
 use super::table::{metrics, raise, set_saturating};
+use crate::Extension;
 use crate::engine::Engine;
 
 const SHARE_STATES: &[ShareGroupState] = &[ShareGroupState::Empty, ShareGroupState::Stable];
@@ -89,12 +90,13 @@ pub(crate) struct GroupCounts {
     pub(super) share_sessions: usize,
     pub(super) committed_offsets: usize,
     pub(super) meters: coordinator::Meters,
-    pub(super) share_meters: share_partitions::Meters,
+    pub(super) share_meters: ShareMeters,
 }
 
 impl GroupCounts {
-    pub(crate) fn of(engine: &Engine) -> Self {
+    pub(crate) fn of<X: Extension>(engine: &Engine<X>) -> Self {
         let groups = engine.coordinator().counts();
+        let (share_sessions, share_meters) = engine.extension.share_counts();
         Self {
             by_protocol: count_each(GroupType::ALL, |group_type| groups.of_type(group_type)),
             classic_by_state: count_each(ClassicGroupState::ALL, |state| engine.classic_groups_in(state)),
@@ -102,10 +104,10 @@ impl GroupCounts {
             streams_by_state: count_each(StreamsGroupState::ALL, |state| groups.streams(state)),
             shares_by_state: count_each(SHARE_STATES, |state| groups.shares(state)),
             warmup_tasks: groups.warmups(),
-            share_sessions: engine.share_partitions.soft.session_count(),
+            share_sessions,
             committed_offsets: engine.coordinator().offset_count(),
             meters: *engine.coordinator_meters(),
-            share_meters: *engine.share_partitions.soft.meters(),
+            share_meters,
         }
     }
 }

@@ -1,7 +1,8 @@
 //! Metrics for the pools of the memory budget, which are updated on each scrape, and for the memory of the state.
 
 use parking_lot::Mutex;
-use streamkeeper_base::memory::{Budget, Purpose, StateKind, StateShare, Usage};
+use streamkeeper_base::memory::{StateKind, StateShare};
+use streamkeeper_platform::budget::{Budget, Purpose, Usage};
 
 use super::table::{metrics, raise, raise_seconds, set_saturating};
 

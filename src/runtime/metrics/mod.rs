@@ -66,12 +66,12 @@ pub struct Metrics {
     pub requests: RequestMetrics,
     pub authentication: AuthenticationMetrics,
     pub(crate) groups: GroupMetrics,
-    pub(crate) journal: JournalMetrics,
+    pub journal: JournalMetrics,
     pub(crate) store: StoreMetrics,
     pub disk: DiskMetrics,
-    pub(crate) compaction: CompactionMetrics,
+    pub compaction: CompactionMetrics,
     pub(crate) memory: MemoryMetrics,
-    pub(crate) backup: BackupMetrics,
+    pub backup: BackupMetrics,
     pub schema_registry: SchemaRegistryMetrics,
 }
 

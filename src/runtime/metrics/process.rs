@@ -1,9 +1,7 @@
 //! The metrics of the whole process, read on each scrape.
-
 use parking_lot::Mutex;
 use prometheus::IntGauge;
-use streamkeeper_base::line_queue::STDERR;
-use streamkeeper_base::platform;
+use streamkeeper_platform::line_queue::STDERR;
 
 use super::table::{metrics, raise, raise_seconds, set_saturating};
 
@@ -35,7 +33,7 @@ impl ProcessMetrics {
     /// Re-reads the values. A value that the system does not report stays unchanged.
     pub(super) fn refresh(&self) {
         let _guard = self.refreshing.lock();
-        let usage = platform::system::usage();
+        let usage = streamkeeper_platform::system::usage();
         set(&self.open_fds, usage.open_files);
         set(&self.max_fds, usage.open_files_max);
         set(&self.resident_bytes, usage.resident_bytes);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use prometheus::proto::{Bucket, Counter, Gauge, Metric, MetricType};
 use serde::Serialize;
-use streamkeeper_base::memory::Purpose;
+use streamkeeper_platform::budget::Purpose;
 
 use super::Metrics;
 use super::table::{all_series, label_values};

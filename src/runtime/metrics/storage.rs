@@ -9,7 +9,7 @@ use super::table::{LATENCY_BUCKETS, metrics, set_saturating};
 
 metrics! {
     /// A gateway has these too, for its writes to the upstream cluster.
-    pub(crate) struct JournalMetrics {
+    pub struct JournalMetrics {
         sync_seconds: Histogram = "streamkeeper_journal_sync_duration_seconds", "Duration of journal fsyncs",
             buckets = LATENCY_BUCKETS;
         is_syncing: IntGauge = "streamkeeper_journal_sync_running",
@@ -24,11 +24,11 @@ metrics! {
 
 impl JournalMetrics {
     /// Starts timing an fsync.
-    pub(crate) fn time_sync(&self) -> Timing<'_> {
+    pub fn time_sync(&self) -> Timing<'_> {
         Timing::start(&self.sync_seconds, &self.is_syncing)
     }
 
-    pub(crate) fn record_group_commit(&self, entries: usize, bytes: u64) {
+    pub fn record_group_commit(&self, entries: usize, bytes: u64) {
         self.group_commits.inc();
         self.entries.inc_by(u64::try_from(entries).unwrap_or(u64::MAX));
         self.written_bytes.inc_by(bytes);
@@ -98,7 +98,7 @@ impl DiskMetrics {
 }
 
 metrics! {
-    pub(crate) struct CompactionMetrics {
+    pub struct CompactionMetrics {
         segments: IntCounter = "streamkeeper_log_compacted_segments_total",
             "Segments compacted, including new segments that had nothing to remove";
         read_bytes: IntCounter = "streamkeeper_log_compaction_read_bytes_total",
@@ -114,16 +114,16 @@ metrics! {
 
 impl CompactionMetrics {
     /// Records the compaction of one log.
-    pub(crate) fn record_compaction(&self, segments: u64, bytes_before: u64) {
+    pub fn record_compaction(&self, segments: u64, bytes_before: u64) {
         self.segments.inc_by(segments);
         self.read_bytes.inc_by(bytes_before);
     }
 
-    pub(crate) fn record_written(&self, bytes: u64) {
+    pub fn record_written(&self, bytes: u64) {
         self.written_bytes.inc_by(bytes);
     }
 
-    pub(crate) fn set_blocked(&self, partitions: usize, needed_bytes: u64) {
+    pub fn set_blocked(&self, partitions: usize, needed_bytes: u64) {
         set_saturating(&self.blocked_partitions, partitions);
         set_saturating(&self.needed_bytes, needed_bytes);
     }
@@ -131,7 +131,7 @@ impl CompactionMetrics {
 
 /// A measurement of an operation that never runs concurrently and may hang. Dropping it without calling
 /// [`Timing::done`] records no duration.
-pub(crate) struct Timing<'a> {
+pub struct Timing<'a> {
     seconds: &'a Histogram,
     is_running: &'a IntGauge,
     started: Instant,
@@ -145,7 +145,7 @@ impl<'a> Timing<'a> {
     }
 
     /// Records the elapsed time.
-    pub(crate) fn done(self) {
+    pub fn done(self) {
         self.seconds.observe(self.started.elapsed().as_secs_f64());
     }
 }

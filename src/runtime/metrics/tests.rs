@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use streamkeeper_state::{coordinator, share_partitions};
+use streamkeeper_base::types::ShareMeters;
+use streamkeeper_state::coordinator;
 
 use super::*;
 
@@ -139,7 +140,7 @@ fn distinct_counts() -> GroupCounts {
             offset_expirations: 23,
             offset_deletions: 24,
         },
-        share_meters: share_partitions::Meters { in_flight: 25, dead_lettered: 26, ..Default::default() },
+        share_meters: ShareMeters { in_flight: 25, dead_lettered: 26, ..Default::default() },
     }
 }
 

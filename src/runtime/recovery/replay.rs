@@ -10,10 +10,11 @@ use streamkeeper_base::stored::Key;
 use streamkeeper_base::types::Lsn;
 use streamkeeper_storage::store::{KvStore, StoreError};
 
+use crate::Extension;
 use crate::checkpoint::dirty::DirtyState;
 use crate::engine::Engine;
 use crate::panics::started_or_abort;
-use crate::persist::{PersistError, Record, read_value};
+use crate::persist::{PersistError, read_value};
 
 const CHUNK_BYTES: usize = 64 * 1024;
 const CHUNKS_QUEUED_MAX: usize = 4;
@@ -21,16 +22,19 @@ const CHUNKS_QUEUED_MAX: usize = 4;
 const PARALLEL_STORE_BYTES_MIN: u64 = 1024 * 1024;
 
 /// Consecutive entries of the store.
-#[derive(Default)]
-struct Chunk {
+struct Chunk<X: Extension> {
     /// The keys and values that are not decoded yet.
     bytes: Vec<u8>,
     /// The length of each of those keys and values.
     lengths: Vec<(usize, usize)>,
-    records: Vec<(Lsn, Record)>,
+    records: Vec<(Lsn, X::Record)>,
 }
 
-impl Chunk {
+impl<X: Extension> Chunk<X> {
+    fn new(bytes: Vec<u8>) -> Self {
+        Self { bytes, lengths: Vec::new(), records: Vec::new() }
+    }
+
     fn decode(&mut self) -> Result<(), PersistError> {
         self.records.reserve_exact(self.lengths.len());
         let mut rest = self.bytes.as_slice();
@@ -49,12 +53,12 @@ impl Chunk {
                 previous = Some((key_bytes, key.clone()));
                 key
             };
-            self.records.push(read_value(key, key_bytes, Some(value))?);
+            self.records.push(read_value::<X>(key, key_bytes, Some(value))?);
         }
         Ok(())
     }
 
-    fn replay(mut self, engine: &mut Engine) -> Result<(), PersistError> {
+    fn replay(mut self, engine: &mut Engine<X>) -> Result<(), PersistError> {
         self.decode()?;
         for (lsn, record) in &self.records {
             engine.load(*lsn, record);
@@ -64,8 +68,8 @@ impl Chunk {
 }
 
 /// Replays the store with the journal's latest values applied on top. Returns the number of keys.
-pub(super) fn replay(
-    engine: &mut Engine,
+pub fn replay<X: Extension>(
+    engine: &mut Engine<X>,
     store: &mut dyn KvStore,
     journal: &mut DirtyState,
 ) -> Result<usize, StoreError> {
@@ -73,7 +77,7 @@ pub(super) fn replay(
         return scan(store, journal, &mut |chunk| chunk.replay(engine));
     }
 
-    let (queue, chunks) = sync_channel::<Chunk>(CHUNKS_QUEUED_MAX);
+    let (queue, chunks) = sync_channel::<Chunk<X>>(CHUNKS_QUEUED_MAX);
     thread::scope(|scope| {
         let work = || chunks.into_iter().try_for_each(|chunk| chunk.replay(engine));
         let replayer = started_or_abort("replay", thread::Builder::new().spawn_scoped(scope, work));
@@ -93,16 +97,16 @@ pub(super) fn replay(
     })
 }
 
-fn scan(
+fn scan<X: Extension>(
     store: &mut dyn KvStore,
     journal: &mut DirtyState,
-    visit: &mut dyn FnMut(Chunk) -> Result<(), PersistError>,
+    visit: &mut dyn FnMut(Chunk<X>) -> Result<(), PersistError>,
 ) -> Result<usize, StoreError> {
-    let mut chunk = Chunk::default();
+    let mut chunk = Chunk::new(Vec::new());
     let mut keys = 0;
     journal.overlay(store, &mut |key, value| {
         if chunk.bytes.len() + key.len() + value.len() > CHUNK_BYTES {
-            let next = Chunk { bytes: Vec::with_capacity(CHUNK_BYTES), ..Chunk::default() };
+            let next = Chunk::new(Vec::with_capacity(CHUNK_BYTES));
             visit(std::mem::replace(&mut chunk, next))?;
         }
         chunk.bytes.extend_from_slice(key);

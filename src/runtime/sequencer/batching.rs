@@ -8,31 +8,28 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use streamkeeper_base::clock::{Clock, ClockShift};
 use streamkeeper_base::config::TopicConfig;
-use streamkeeper_base::memory::{Budget, Purpose};
 use streamkeeper_base::types::{IS_CHECKED_BUILD, Lsn, MetadataImage, TimestampMs};
+use streamkeeper_platform::budget::{Budget, Purpose};
+use streamkeeper_platform::clock::{Clock, ClockShift};
 use streamkeeper_state::ReplyTo;
 use streamkeeper_state::coordinator::{self, AssignmentTask, TimerKey};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::heartbeat_memory::HeartbeatMemory;
-use crate::checkpoint::CheckpointBatch;
 use crate::checkpoint::dirty::DirtyState;
 use crate::checkpoint::policy::{CheckpointPolicy, JournalUsage, QUIET_BYTES_MAX};
-use crate::checkpoint::view::ViewRequest;
+use crate::checkpoint::{AtCheckpoint, CheckpointBatch};
 use crate::commit::CommitBatch;
-use crate::disk_space::Workload;
-use crate::disk_space::{DiskMonitor, LowDiskSpace};
-use crate::engine::admission::append_of;
+use crate::disk_space::{DiskMonitor, LowDiskSpace, Workload};
 use crate::engine::inputs::Outcome;
-use crate::engine::{Engine, LogUpdate, Step};
+use crate::engine::{Engine, Step};
 use crate::handle::Submission;
 use crate::metrics::{GroupCounts, Metrics};
 use crate::progress::Progress;
 use crate::state_monitor::StateMonitor;
-use crate::{Input, assignments};
+use crate::{Extension, Input, assignments};
 
 /// Maximum number of expired timers processed at a time.
 const BATCH_TIMERS_MAX: usize = 1_000;
@@ -56,8 +53,8 @@ const DIRTY_BYTES_MIN: usize = 32 * 1024;
 
 /// The engine, and the state that the sequencer keeps between commit batches.
 #[allow(clippy::struct_excessive_bools, reason = "the flags are independent")]
-pub(crate) struct Batcher {
-    engine: Engine,
+pub struct Batcher<X: Extension> {
+    engine: Engine<X>,
     progress: Arc<Progress>,
     policy: CheckpointPolicy,
     metrics: Arc<Metrics>,
@@ -68,13 +65,13 @@ pub(crate) struct Batcher {
     /// Whether the disk has become nearly full since the last batch.
     became_nearly_full: bool,
     /// The callers still waiting for a reply. Bounded by the connections' limits on requests in flight.
-    callers: BTreeMap<ReplyTo, oneshot::Sender<Outcome>>,
+    callers: BTreeMap<ReplyTo, oneshot::Sender<Outcome<X>>>,
     /// Requests that did not fit in earlier batches. The sequencer takes no new requests until this is empty.
-    backlog: VecDeque<Submission>,
+    backlog: VecDeque<Submission<X>>,
     /// The size of the current batch's entries so far.
     batch_bytes: usize,
     /// Inputs that continue long-running work. One is processed per batch.
-    later: VecDeque<Input>,
+    later: VecDeque<Input<X>>,
     /// The assignment computations requested by the last batch.
     assignments: Vec<AssignmentTask>,
     /// Whether there is a KV store, so that changes must be tracked for checkpoints.
@@ -90,15 +87,13 @@ pub(crate) struct Batcher {
     running_checkpoint: Option<Lsn>,
     /// The size of the changes in the latest checkpoint.
     checkpoint_bytes: usize,
-    /// The backups that wait for the next checkpoint to start.
-    backups: Vec<ViewRequest>,
+    /// The work that waits for the next checkpoint to start.
+    at_checkpoint: Vec<AtCheckpoint>,
     journal_usage: JournalUsage,
     space: Option<Arc<DiskMonitor>>,
     heartbeat_memory: Option<HeartbeatMemory>,
     /// The last image that was put into a batch. Its LSN cannot tell a change, because a gateway does not journal topics.
     image: Arc<MetadataImage>,
-    access_lsn: Lsn,
-    registry_lsn: Lsn,
     /// The counts last published to the metrics.
     counts: GroupCounts,
     pub(crate) state_monitor: StateMonitor,
@@ -106,10 +101,10 @@ pub(crate) struct Batcher {
     may_have_new_counts: bool,
 }
 
-impl Batcher {
+impl<X: Extension> Batcher<X> {
     /// Creates a batcher after recovery. `dirty` holds the journal's changes that the next checkpoint must store.
     pub(crate) fn after_load(
-        engine: Engine,
+        engine: Engine<X>,
         dirty: DirtyState,
         progress: Arc<Progress>,
         policy: CheckpointPolicy,
@@ -137,7 +132,7 @@ impl Batcher {
             later: interrupted_deletions
                 .map(Input::Coordinator)
                 .into_iter()
-                .chain(engine.interrupted_share_removal())
+                .chain(X::interrupted_work(&engine).map(Input::Extension))
                 .collect(),
             assignments: Vec::new(),
             dirty_since: if dirty.is_empty() { None } else { Some(engine.now()) },
@@ -147,10 +142,8 @@ impl Batcher {
             deleted_topics: 0,
             running_checkpoint: None,
             checkpoint_bytes: 0,
-            backups: Vec::new(),
+            at_checkpoint: Vec::new(),
             image: Arc::clone(engine.image()),
-            access_lsn: engine.access().lsn,
-            registry_lsn: engine.registry().lsn,
             counts,
             state_monitor,
             may_have_new_counts: false,
@@ -159,7 +152,7 @@ impl Batcher {
     }
 
     /// Creates a batcher for a runtime that has only a journal and no KV store, as in the gateway.
-    pub(crate) fn without_store(engine: Engine, progress: Arc<Progress>, metrics: Arc<Metrics>) -> Self {
+    pub fn without_store(engine: Engine<X>, progress: Arc<Progress>, metrics: Arc<Metrics>) -> Self {
         let policy = CheckpointPolicy { batch_bytes: usize::MAX, ..CheckpointPolicy::of(&engine.env.config) };
         // Do not resume topic deletions. The gateway's image holds only the topics it has looked up, so a missing topic
         // has not necessarily been deleted.
@@ -186,7 +179,7 @@ impl Batcher {
     }
 
     /// Sets whether the disk is nearly full.
-    pub(crate) fn set_low_disk_space(&mut self, low_space: Option<LowDiskSpace>) {
+    pub fn set_low_disk_space(&mut self, low_space: Option<LowDiskSpace>) {
         if low_space.is_some() && self.engine.low_disk_space.is_none() {
             self.became_nearly_full = true;
         }
@@ -194,7 +187,7 @@ impl Batcher {
     }
 
     /// When the next timer or checkpoint is due.
-    pub(crate) fn next_deadline(&self) -> Option<TimestampMs> {
+    pub fn next_deadline(&self) -> Option<TimestampMs> {
         let timer = self.engine.next_deadline();
         if self.running_checkpoint.is_some() {
             return timer;
@@ -206,7 +199,7 @@ impl Batcher {
     }
 
     /// Whether there is pending work that needs another batch immediately.
-    pub(crate) fn has_more(&self) -> bool {
+    pub fn has_more(&self) -> bool {
         !self.later.is_empty() || self.has_backlog()
     }
 
@@ -216,18 +209,18 @@ impl Batcher {
     }
 
     /// Whether requests from an earlier pass are still undecided.
-    pub(crate) fn has_backlog(&self) -> bool {
+    pub fn has_backlog(&self) -> bool {
         !self.backlog.is_empty()
     }
 
     /// Processes `submissions` and the expired timers, and returns the batch for the committer. `checkpoint_lsn` is the
     /// LSN of the last completed checkpoint.
-    pub(crate) fn next_batch(
+    pub fn next_batch(
         &mut self,
         clock: &Clock,
-        submissions: impl Iterator<Item = Submission>,
+        submissions: impl Iterator<Item = Submission<X>>,
         checkpoint_lsn: Lsn,
-    ) -> CommitBatch {
+    ) -> CommitBatch<X> {
         self.track_clock_shift(clock);
         self.engine.read_clock(clock);
         let now = self.engine.now();
@@ -257,7 +250,7 @@ impl Batcher {
         }
     }
 
-    fn decide(&mut self, batch: &mut CommitBatch) {
+    fn decide(&mut self, batch: &mut CommitBatch<X>) {
         if self.is_catching_up {
             self.fire_timers(batch);
             self.is_catching_up = self.engine.has_due_timer();
@@ -285,17 +278,17 @@ impl Batcher {
     }
 
     /// Takes the assignment computations requested by the last batch.
-    pub(crate) fn take_assignments(&mut self) -> Vec<AssignmentTask> {
+    pub fn take_assignments(&mut self) -> Vec<AssignmentTask> {
         std::mem::take(&mut self.assignments)
     }
 
     /// Fails an assignment computation because its queue is full. The group is informed in a later batch.
-    pub(crate) fn reject_assignment(&mut self, task: AssignmentTask) {
+    pub fn reject_assignment(&mut self, task: AssignmentTask) {
         self.later.push_back(Input::Coordinator(assignments::queue_full(task)));
     }
 
     /// Whether new work must wait for the running checkpoint, to bound the changes that accumulate for the next one.
-    pub(crate) fn needs_backpressure(&self) -> bool {
+    pub fn needs_backpressure(&self) -> bool {
         self.running_checkpoint.is_some() && (self.is_too_dirty() || self.is_journal_full())
     }
 
@@ -331,7 +324,7 @@ impl Batcher {
 
     /// Marks the running checkpoint as complete if `checkpoint_lsn` has reached its LSN, then returns whether a
     /// checkpoint is still in progress. `checkpoint_lsn` is the LSN of the last completed checkpoint.
-    pub(crate) fn is_checkpointing(&mut self, checkpoint_lsn: Lsn) -> bool {
+    pub fn is_checkpointing(&mut self, checkpoint_lsn: Lsn) -> bool {
         if self.running_checkpoint.is_some_and(|lsn| lsn <= checkpoint_lsn) {
             self.running_checkpoint = None;
             self.journal_usage.complete_checkpoint();
@@ -356,22 +349,22 @@ impl Batcher {
         assert_eq!(lsn, self.engine.last_lsn(), "a checkpoint stores the state as of its own LSN");
         self.running_checkpoint = Some(lsn);
         self.checkpoint_bytes = dirty.bytes();
-        dirty.resolve_log_ends(self.engine.partitions());
+        self.engine.extension.prepare_checkpoint(&mut dirty);
         self.journal_usage.start_checkpoint();
         Some(CheckpointBatch { lsn, dirty, workload: Workload::of(&self.engine) })
     }
 
-    #[cfg(test)]
-    pub(crate) fn engine(&self) -> &Engine {
+    #[cfg(feature = "test-support")]
+    pub fn engine(&self) -> &Engine<X> {
         &self.engine
     }
 
-    #[cfg(test)]
-    pub(crate) fn backlog_len(&self) -> usize {
+    #[cfg(feature = "test-support")]
+    pub fn backlog_len(&self) -> usize {
         self.backlog.len()
     }
 
-    fn fire_timers(&mut self, batch: &mut CommitBatch) {
+    fn fire_timers(&mut self, batch: &mut CommitBatch<X>) {
         let mut item_count = 0;
         for _ in 0..BATCH_TIMERS_MAX {
             let Some(input) = self.engine.pop_due() else { break };
@@ -392,8 +385,9 @@ impl Batcher {
     }
 
     /// Checks whether an append, together with those accepted but not written yet, would use up the spare disk space.
-    fn low_space_caused_by(&self, input: &Input) -> Option<LowDiskSpace> {
-        let append_bytes = append_of(input)?.batch.len();
+    fn low_space_caused_by(&self, input: &Input<X>) -> Option<LowDiskSpace> {
+        let Input::Extension(input) = input else { return None };
+        let append_bytes = X::appended_bytes(input)?;
         let space = self.space.as_ref()?;
         let batch_bytes = u64::try_from(append_bytes + self.batch_bytes).unwrap_or(u64::MAX);
         let unwritten_bytes = batch_bytes.saturating_add(self.journal_usage.queued_bytes());
@@ -401,9 +395,9 @@ impl Batcher {
         space.low_space_after(unwritten_bytes.saturating_mul(2))
     }
 
-    fn submit(&mut self, submission: Submission, batch: &mut CommitBatch) {
-        if let Input::Backup(request) = submission.input {
-            self.backups.push(request);
+    fn submit(&mut self, submission: Submission<X>, batch: &mut CommitBatch<X>) {
+        if let Input::AtCheckpoint(request) = submission.input {
+            self.at_checkpoint.push(request);
             return;
         }
         if let Input::Checkpoint(caller) = submission.input {
@@ -442,7 +436,7 @@ impl Batcher {
     }
 
     /// Processes one input and its immediate follow-up inputs.
-    fn step(&mut self, input: Input, caller: Option<ReplyTo>, batch: &mut CommitBatch) {
+    fn step(&mut self, input: Input<X>, caller: Option<ReplyTo>, batch: &mut CommitBatch<X>) {
         let step = self.engine.step(input, caller);
         let mut follow_ups = VecDeque::from(self.collect(step, batch));
         while let Some(input) = follow_ups.pop_front() {
@@ -452,7 +446,7 @@ impl Batcher {
     }
 
     /// Adds a step's results to the batch, and returns its immediate follow-up inputs.
-    fn collect(&mut self, step: Step, batch: &mut CommitBatch) -> Vec<Input> {
+    fn collect(&mut self, step: Step<X>, batch: &mut CommitBatch<X>) -> Vec<Input<X>> {
         self.may_have_new_counts |= !step.is_inert;
         if let Some(stabilized) = step.stabilized {
             self.metrics.groups.record_time_to_stable(stabilized.group_type, stabilized.after_ms);
@@ -467,9 +461,8 @@ impl Batcher {
             batch.entries.push(entry);
         }
 
-        let deletions = step.log_updates.iter().filter(|update| matches!(update, LogUpdate::TopicDeleted(_)));
-        self.deleted_topics += deletions.count();
-        batch.log_updates.extend(step.log_updates);
+        self.deleted_topics += step.deleted_topics.len();
+        batch.deleted_topics.extend(step.deleted_topics);
         batch.events.extend(step.events.list);
 
         let durable = Lsn(self.progress.durable_lsn.load(Ordering::Acquire));
@@ -493,17 +486,8 @@ impl Batcher {
         step.next
     }
 
-    fn finish_batch(&mut self, batch: &mut CommitBatch, now: TimestampMs) {
-        let access = self.engine.access();
-        if access.lsn != self.access_lsn {
-            self.access_lsn = access.lsn;
-            batch.access = Some(Arc::clone(access));
-        }
-        let registry = self.engine.registry();
-        if registry.lsn != self.registry_lsn {
-            self.registry_lsn = registry.lsn;
-            batch.registry = Some(Arc::clone(registry));
-        }
+    fn finish_batch(&mut self, batch: &mut CommitBatch<X>, now: TimestampMs) {
+        batch.updates = self.engine.extension.take_updates();
         let image = self.engine.image();
         if !Arc::ptr_eq(image, &self.image) {
             self.image = Arc::clone(image);
@@ -521,7 +505,7 @@ impl Batcher {
             batch.checkpoint = self.start_checkpoint();
         }
         if self.dirty.is_empty() {
-            batch.backups = std::mem::take(&mut self.backups);
+            batch.at_checkpoint = std::mem::take(&mut self.at_checkpoint);
         }
     }
 
@@ -594,7 +578,7 @@ impl Batcher {
         let is_large = self.dirty.bytes() >= self.checkpoint_threshold()
             || self.journal_usage.bytes_since_checkpoint_start() >= self.policy.journal_bytes
             || self.dirty.appended_bytes() >= self.policy.journal_bytes;
-        let is_awaited = self.is_journal_full() || !self.backups.is_empty();
+        let is_awaited = self.is_journal_full() || !self.at_checkpoint.is_empty();
         let is_interval_over = now >= since.plus_ms(self.checkpoint_interval_ms());
         is_large || is_awaited || is_interval_over
     }

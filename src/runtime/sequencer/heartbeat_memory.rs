@@ -1,11 +1,11 @@
 //! Bounds the memory of heartbeat responses. A heartbeat reserves none, so that it never waits, but its response can have
 //! a large assignment or the endpoints of a whole group.
 
-use streamkeeper_base::memory::{Lane, Pool};
+use streamkeeper_platform::budget::{Lane, Pool};
 use streamkeeper_protocol::apis::Membership;
 
-use crate::Unavailable;
 use crate::engine::inputs::{Outcome, Reply};
+use crate::{Extension, Unavailable};
 
 /// A response up to this size is not counted.
 const UNCHARGED_BYTES_MAX: usize = 1024;
@@ -27,7 +27,7 @@ impl HeartbeatMemory {
 
     /// Charges a heartbeat's response until its connection takes it. If there is no memory, the response is dropped. The
     /// member then retries with a full heartbeat, as after any lost response.
-    pub(super) fn charge(&self, outcome: Outcome) -> Outcome {
+    pub(super) fn charge<X: Extension>(&self, outcome: Outcome<X>) -> Outcome<X> {
         let response = match outcome {
             Ok(Reply::Response(response)) if response.api().membership() == Membership::EpochHeartbeat => response,
             other => return other,
@@ -51,6 +51,7 @@ mod tests {
     use streamkeeper_protocol::messages::StreamsGroupHeartbeatResponse;
 
     use super::*;
+    use crate::standalone::Standalone;
 
     #[test]
     fn unsent_responses_are_bounded_and_smaller_ones_still_fit() {
@@ -60,8 +61,8 @@ mod tests {
             let response = message!(StreamsGroupHeartbeatResponse { member_id: "m".repeat(bytes).into() });
             memory.charge(Ok(Reply::Response(response.into()))).ok()
         };
-        let large: Vec<Reply> = (0..100).filter_map(|_| respond(100_000)).collect();
-        let small: Vec<Reply> = (0..100).filter_map(|_| respond(40_000)).collect();
+        let large: Vec<Reply<Standalone>> = (0..100).filter_map(|_| respond(100_000)).collect();
+        let small: Vec<Reply<Standalone>> = (0..100).filter_map(|_| respond(40_000)).collect();
         assert_eq!((large.len(), small.len()), (3, 7));
         assert!(pool.try_reserve(pool.headroom()).is_some(), "a listing still fits");
         assert!(respond(36).is_some());

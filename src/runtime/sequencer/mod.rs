@@ -3,13 +3,13 @@
 //! This module is the event loop. Each pass takes the queued requests, has the [`Batcher`] turn them into a commit
 //! batch, and sends that batch to the committer.
 
-pub(super) mod batching;
+pub mod batching;
 mod heartbeat_memory;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use streamkeeper_base::clock::Clock;
 use streamkeeper_base::types::{Lsn, TimestampMs};
+use streamkeeper_platform::clock::Clock;
 use streamkeeper_state::coordinator::AssignmentTask;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 use super::commit::CommitBatch;
 use super::disk_space::LowDiskSpace;
 use super::handle::Submission;
-use super::{Status, Turn};
+use super::{Extension, Status, Turn};
 use batching::Batcher;
 
 /// Maximum number of queued requests taken per pass.
@@ -31,22 +31,22 @@ enum Signal {
 }
 
 /// The state of the sequencer task.
-pub(super) struct Sequencer {
-    pub(super) batcher: Batcher,
-    pub(super) inbox: mpsc::Receiver<Vec<Submission>>,
-    pub(super) committer: mpsc::Sender<CommitBatch>,
-    pub(super) assignments: mpsc::Sender<AssignmentTask>,
-    pub(super) status: watch::Receiver<Status>,
-    pub(super) low_disk_space: watch::Receiver<Option<LowDiskSpace>>,
-    pub(super) checkpoint_done: watch::Receiver<Lsn>,
-    pub(super) clock: Clock,
-    pub(super) stop: CancellationToken,
+pub struct Sequencer<X: Extension> {
+    pub batcher: Batcher<X>,
+    pub inbox: mpsc::Receiver<Vec<Submission<X>>>,
+    pub committer: mpsc::Sender<CommitBatch<X>>,
+    pub assignments: mpsc::Sender<AssignmentTask>,
+    pub status: watch::Receiver<Status>,
+    pub low_disk_space: watch::Receiver<Option<LowDiskSpace>>,
+    pub checkpoint_done: watch::Receiver<Lsn>,
+    pub clock: Clock,
+    pub stop: CancellationToken,
 }
 
-impl Sequencer {
+impl<X: Extension> Sequencer<X> {
     /// Runs until `stop` is cancelled or a write fails.
-    pub(super) async fn run(mut self) {
-        let mut requests: Vec<Vec<Submission>> = Vec::with_capacity(BATCH_REQUESTS_MAX);
+    pub async fn run(mut self) {
+        let mut requests: Vec<Vec<Submission<X>>> = Vec::with_capacity(BATCH_REQUESTS_MAX);
         // This set holds at most one future, the wait for the next signal. Requests far outnumber signals, and
         // `FuturesUnordered` avoids polling that future for every request: it polls only futures that have been woken.
         let mut signal_wait = FuturesUnordered::new();
@@ -110,7 +110,7 @@ impl Sequencer {
     }
 
     /// Takes the requests for one pass from the inbox, without waiting.
-    fn take_queued(&mut self, requests: &mut Vec<Vec<Submission>>) {
+    fn take_queued(&mut self, requests: &mut Vec<Vec<Submission<X>>>) {
         for _ in 0..BATCH_REQUESTS_MAX {
             let Ok(submissions) = self.inbox.try_recv() else { break };
             requests.push(submissions);
@@ -118,7 +118,7 @@ impl Sequencer {
     }
 
     /// Waits for a stop, a change of status, a completed checkpoint, a change in disk space, or `deadline`.
-    fn next_signal(&self, deadline: Option<TimestampMs>) -> impl Future<Output = Signal> + use<> {
+    fn next_signal(&self, deadline: Option<TimestampMs>) -> impl Future<Output = Signal> + use<X> {
         let stop = self.stop.clone();
         let clock = self.clock.clone();
         let mut status = self.status.clone();
@@ -136,7 +136,7 @@ impl Sequencer {
         }
     }
 
-    async fn process_batch(&mut self, requests: &mut Vec<Vec<Submission>>) {
+    async fn process_batch(&mut self, requests: &mut Vec<Vec<Submission<X>>>) {
         let checkpoint_lsn = *self.checkpoint_done.borrow_and_update();
         self.batcher.set_low_disk_space(*self.low_disk_space.borrow_and_update());
         let batch = self.batcher.next_batch(&self.clock, requests.drain(..).flatten(), checkpoint_lsn);

@@ -4,7 +4,7 @@
 //! One conversion gives a record's size, its journal item and its line in a dump, so they cannot disagree.
 
 mod size;
-mod table;
+pub mod table;
 mod versions;
 
 use std::sync::Arc;
@@ -14,14 +14,13 @@ use streamkeeper_base::stored::Key;
 use streamkeeper_base::stored::keys::Kind;
 use streamkeeper_base::stored::versions::{Encoded, Versioned};
 use streamkeeper_base::types::GroupId;
-use streamkeeper_base::types::access::{Acl, ScramCredentials};
 
-pub use self::size::{StoredSize, stored_key_bytes};
-use self::table::{Holder, read_value};
-use crate::{access, coordinator, group_records, metadata, partitions, registry, share_partitions, transactions};
+pub use self::size::{Size, StoredSize, stored_key_bytes};
+use self::table::read_value;
+use crate::{coordinator, group_records, metadata, transactions};
 
 // `table.rs` explains the columns.
-table::records! {
+crate::records! {
     /// Groups and offsets.
     Coordinator(coordinator) {
         OffsetCommit = Key::OffsetCommit(group, topic, partition), coordinator::OffsetCommitValue;
@@ -29,13 +28,6 @@ table::records! {
     } + other(form) {
         Self::GroupDeleted { group } => form.prefix_deletion(Key::group_prefix(group)),
         record => convert_group_record(record, form),
-    }
-
-    /// ACLs, credentials and quotas.
-    Access(access) {
-        Acl = Key::Acl(id), Acl;
-        ScramCredentials = Key::ScramCredentials(user), ScramCredentials;
-        ClientQuota = Key::ClientQuota(id), access::ClientQuotaValue;
     }
 
     /// Topics and configs.
@@ -46,32 +38,6 @@ table::records! {
         BrokerConfig = Key::BrokerConfig { default }, metadata::ConfigValue;
     }
 
-    /// Partition state.
-    Partitions(partitions) {
-        LogStartOffset = Key::LogStartOffset(partition), partitions::LogStartOffsetValue;
-        LogEndOffset = Key::LogEndOffset(partition), partitions::LogEndOffsetValue;
-        LeaderEpoch = Key::LeaderEpoch(partition, epoch), partitions::LeaderEpochValue;
-        Aborted = Key::AbortedTransaction(partition, last_offset), partitions::AbortedTransactionValue;
-        Producer = Key::Producer(partition, producer_id), partitions::ProducerStateValue;
-    } + other(_form) {
-        Self::Append { .. } => unreachable!("a record batch has no key, and is journaled unchanged"),
-    }
-
-    /// Schemas and subjects.
-    Registry(registry) {
-        SchemaIds = Key::SchemaIds, registry::SchemaIdsValue;
-        Schema = Key::Schema(id), registry::SchemaValue;
-        SubjectVersion = Key::SubjectVersion(subject, version), registry::SubjectVersionValue;
-        SubjectConfig = Key::SubjectConfig(subject), registry::SubjectConfigValue;
-    }
-
-    /// The delivery state of share groups.
-    SharePartitions(share_partitions) {
-        SharePartition = Key::SharePartition(group, partition), share_partitions::SharePartitionValue;
-    } + other(form) {
-        Self::TopicRemoved { group, topic } => form.prefix_deletion(Key::share_prefix(group, *topic)),
-    }
-
     /// Producer ids and transactions.
     Transactions(transactions) {
         ProducerIds = Key::ProducerIds, transactions::ProducerIdsValue;
@@ -79,6 +45,11 @@ table::records! {
         Partition = Key::TransactionPartition(producer_id, partition), ();
     } + other(form) {
         Self::NoPartitions { producer_id } => form.prefix_deletion(Key::transaction_prefix(*producer_id)),
+    }
+
+    @read(encoded) {
+        Key::Group(kind, group, part) => read_group_record(kind, group, &part, encoded)?.map(Self::Coordinator),
+        _ => None,
     }
 }
 

@@ -6,7 +6,7 @@ use streamkeeper_base::stored::{Key, envelope};
 
 use super::{Form, Stored, key_buffer};
 use crate::coordinator::streams::tasks::Tasks;
-use crate::{coordinator, share_partitions, transactions};
+use crate::{coordinator, transactions};
 
 /// The memory that a changed key takes in addition to its bytes. It also covers the item's framing in the journal.
 const KEY_OVERHEAD_BYTES: usize = 128;
@@ -32,7 +32,7 @@ pub trait StoredSize {
 }
 
 /// The key's and the value's part of the size of a record, found without encoding its value.
-struct Size;
+pub struct Size;
 
 impl Form for Size {
     type Output = (usize, usize);
@@ -64,12 +64,6 @@ fn task_bytes(tasks: &Tasks) -> usize {
     const LENGTH_BYTES: usize = size_of::<u64>();
     let subtopologies = tasks.by_role().into_iter().flat_map(|(_, tasks)| tasks.by_subtopology());
     subtopologies.map(|(id, partitions)| 2 * LENGTH_BYTES + id.len() + size_of::<i32>() * partitions.len()).sum()
-}
-
-impl StoredSize for share_partitions::Record {
-    fn key_and_value_bytes(&self) -> (usize, usize) {
-        self.convert(Size)
-    }
 }
 
 impl StoredSize for transactions::Record {

@@ -12,34 +12,35 @@ use streamkeeper_base::stored::versions::{self, Encoded, Versioned};
 /// 2. The key, with the variant's names for its fields.
 /// 3. The value's struct.
 ///
-/// `other` has the match arms that convert the remaining variants.
+/// `other` has the match arms that convert the remaining variants. `@also` names the state machines of another table, and
+/// `@read` has the match arms that read the remaining keys.
+#[macro_export]
 macro_rules! records {
-    ($(
+    ($(@also { $($also:ident($also_module:ident)),+ })? $(
         $(#[$doc:meta])*
         $machine:ident($module:ident) {
             $($variant:ident = Key::$key:ident $(($($field:ident),+))? $({ $named:ident })?, $value:ty;)+
         }
         $(+ other($form:ident) { $($other:pat => $conversion:expr,)+ })?
-    )+) => {
+    )+ @read($encoded:ident) { $($other_key:pat => $read:expr,)+ }) => {
         /// A record of any state machine.
         #[derive(Clone, Debug, PartialEq, Eq)]
         pub enum Record {
+            $($($also($also_module::Record),)+)?
             $($(#[$doc])* $machine($module::Record),)+
         }
 
         impl Record {
             /// Decodes the value of `key`, or returns the key's tombstone if there is no value. Returns `None` if the key
-            /// belongs to no state machine, or if its value is missing and it has no tombstone.
-            pub fn read<E: Encoded>(key: Key, encoded: Option<E>) -> Result<Option<Self>, E::Error> {
+            /// belongs to no state machine of this table, or if its value is missing and it has no tombstone.
+            pub fn read<E: Encoded>(key: Key, $encoded: Option<E>) -> Result<Option<Self>, E::Error> {
                 Ok(match key {
                     $($(Key::$key $(($($field),+))? $({ $named })? => {
-                        let Some(value) = Holder::<$value>::new(read_value(encoded)?) else { return Ok(None) };
+                        let value = $crate::stored::table::read_value($encoded)?;
+                        let Some(value) = $crate::stored::table::Holder::<$value>::new(value) else { return Ok(None) };
                         Some(Self::$machine($module::Record::$variant { $($($field,)+)? $($named,)? value }))
                     })+)+
-                    Key::Group(kind, group, part) => {
-                        read_group_record(kind, group, &part, encoded)?.map(Self::Coordinator)
-                    }
-                    Key::Checkpoint => None,
+                    $($other_key => $read,)+
                 })
             }
         }
@@ -47,6 +48,7 @@ macro_rules! records {
         impl Stored for Record {
             fn convert<F: Form>(&self, form: F) -> F::Output {
                 match self {
+                    $($(Self::$also(record) => record.convert(form),)+)?
                     $(Self::$machine(record) => record.convert(form),)+
                 }
             }
@@ -57,7 +59,7 @@ macro_rules! records {
                 match self {
                     $(Self::$variant { $($($field,)+)? $($named,)? value } => {
                         let key = Key::$key $(($($field.clone()),+))? $({ $named: $named.clone() })?;
-                        form.change(&key, Holder::<$value>::get(value))
+                        form.change(&key, $crate::stored::table::Holder::<$value>::get(value))
                     })+
                     $($($other => {
                         let $form = form;
@@ -69,14 +71,12 @@ macro_rules! records {
     };
 }
 
-pub(super) use records;
-
-pub(super) fn read_value<T: Versioned, E: Encoded>(encoded: Option<E>) -> Result<Option<T>, E::Error> {
+pub fn read_value<T: Versioned, E: Encoded>(encoded: Option<E>) -> Result<Option<T>, E::Error> {
     encoded.map(versions::read).transpose()
 }
 
 /// The type of a record's `value` field, which holds a `T` unless the record is a tombstone.
-pub(super) trait Holder<T>: Sized {
+pub trait Holder<T>: Sized {
     /// Returns `None` if the value is missing and the record has no tombstone.
     fn new(value: Option<T>) -> Option<Self>;
 

@@ -3,23 +3,12 @@
 use streamkeeper_base::versions;
 
 use crate::coordinator::values;
-use crate::{access, coordinator, metadata, partitions, registry, share_partitions, transactions};
+use crate::{coordinator, metadata, transactions};
 
 versions! {
-    access::ClientQuotaValue;
     metadata::ClusterValue;
     metadata::ConfigValue;
     metadata::TopicValue;
-    registry::SchemaIdsValue;
-    registry::SchemaValueV1 => registry::SchemaValue;
-    registry::SubjectConfigValueV1 => registry::SubjectConfigValue;
-    registry::SubjectVersionValue;
-    share_partitions::SharePartitionValue;
-    partitions::AbortedTransactionValue;
-    partitions::LogEndOffsetValue;
-    partitions::LogStartOffsetValue;
-    partitions::LeaderEpochValue;
-    partitions::ProducerStateValue;
     transactions::ProducerIdsValue;
     transactions::TransactionalIdValue;
     coordinator::OffsetCommitValue;

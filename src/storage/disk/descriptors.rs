@@ -3,7 +3,7 @@
 //! Without this budget, client connections could use up all descriptors. The journal would then fail to open its next
 //! file, which stops the broker.
 
-use streamkeeper_base::platform::process::open_file_limit;
+use streamkeeper_platform::process::open_file_limit;
 
 /// Descriptors reserved for the journal, the KV store, the HTTP server and the runtime's threads.
 const RESERVED: u64 = 160;

@@ -37,7 +37,7 @@ impl Finding {
     }
 
     /// No data is lost and no action is needed.
-    pub(crate) fn harmless(path: &Path, position: Option<u64>, description: impl Into<String>) -> Self {
+    pub fn harmless(path: &Path, position: Option<u64>, description: impl Into<String>) -> Self {
         Self {
             is_corruption: false,
             path: path.to_owned(),
@@ -48,7 +48,7 @@ impl Finding {
     }
 
     /// Replaces the advice.
-    pub(crate) fn with_advice(self, advice: &str) -> Self {
+    pub fn with_advice(self, advice: &str) -> Self {
         Self { advice: advice.to_owned(), ..self }
     }
 }

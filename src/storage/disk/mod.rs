@@ -35,8 +35,8 @@ pub use stream::Stream;
 pub use volume::{Volume, bytes_under, volume};
 pub(crate) use volume::{check_free, reserve};
 
-use streamkeeper_base::platform::fs::{DEVICE_FAILED, is_out_of_descriptors, is_unreadable};
 use streamkeeper_base::types::TimestampMs;
+use streamkeeper_platform::fs::{DEVICE_FAILED, is_out_of_descriptors, is_unreadable};
 
 /// [`DiskFile::begin_writeback`] is worth calling once this many bytes have been written.
 pub const WRITEBACK_BYTES: u64 = 256 * 1024;
@@ -79,7 +79,7 @@ pub struct DirEntry {
     /// The name, without the directory.
     pub name: String,
     /// Whether it is a directory.
-    pub(crate) is_dir: bool,
+    pub is_dir: bool,
     /// The file's length in bytes; 0 for a directory.
     pub len: u64,
 }

@@ -6,8 +6,8 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
-use streamkeeper_base::platform::permissions::{private_dir, private_temp_dir};
-pub use streamkeeper_base::platform::permissions::{private_file as options, restrict};
+use streamkeeper_platform::permissions::{private_dir, private_temp_dir};
+pub use streamkeeper_platform::permissions::{private_file as options, restrict};
 use tempfile::TempDir;
 
 pub(crate) fn create_dir(path: &Path) -> io::Result<()> {
@@ -25,7 +25,7 @@ pub fn temp_dir(parent: &Path, prefix: &str) -> io::Result<TempDir> {
 
 /// Like `File::create`, but a newly created file is private.
 pub fn create_file(path: &Path) -> io::Result<File> {
-    streamkeeper_base::platform::fs::open(options().write(true).create(true).truncate(true), path)
+    streamkeeper_platform::fs::open(options().write(true).create(true).truncate(true), path)
 }
 
 /// [`restrict`] for each entry of a directory.

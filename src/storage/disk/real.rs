@@ -5,8 +5,6 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
-
-use streamkeeper_base::platform;
 use streamkeeper_base::types::TimestampMs;
 
 use super::{DirEntry, Disk, DiskFile, OpenMode, Volume, private, volume};
@@ -71,7 +69,7 @@ impl Disk for RealDisk {
                 options.write(true).create_new(true);
             }
         }
-        match platform::fs::open(&options, path) {
+        match streamkeeper_platform::fs::open(&options, path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound && path.is_symlink() => {
                 Err(io::Error::new(error.kind(), "it links to a missing file; bring that file back"))
             }
@@ -83,7 +81,7 @@ impl Disk for RealDisk {
         let mut entries = Vec::new();
         for entry in fs::read_dir(dir)? {
             let entry = entry?;
-            let metadata = match platform::fs::entry_metadata(&entry) {
+            let metadata = match streamkeeper_platform::fs::entry_metadata(&entry) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 // A dangling link is listed too, because its target may return.
                 Ok(link) if link.is_symlink() => follow(&entry.path())?.unwrap_or(link),
@@ -106,22 +104,22 @@ impl Disk for RealDisk {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        platform::fs::rename(from, to)
+        streamkeeper_platform::fs::rename(from, to)
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
-        platform::fs::remove_file(path)
+        streamkeeper_platform::fs::remove_file(path)
     }
 
     fn remove_dir_all(&self, dir: &Path) -> io::Result<()> {
-        platform::fs::remove_dir_all(dir)
+        streamkeeper_platform::fs::remove_dir_all(dir)
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
         match self.syncs {
             Syncs::Off => Ok(()),
-            Syncs::Full => platform::fs::sync_dir(dir),
-            Syncs::Supported => platform::fs::sync_dir_as_supported(dir),
+            Syncs::Full => streamkeeper_platform::fs::sync_dir(dir),
+            Syncs::Supported => streamkeeper_platform::fs::sync_dir_as_supported(dir),
         }
     }
 
@@ -134,7 +132,7 @@ impl Disk for RealDisk {
         // directory, which may also lack writes.
         let created = fs::metadata(dir).ok()?.created().unwrap_or(UNIX_EPOCH);
         let created_ns = created.duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
-        Some(format!("{} {created_ns}", platform::system::boot_id()?))
+        Some(format!("{} {created_ns}", streamkeeper_platform::system::boot_id()?))
     }
 
     fn concurrent_syncs_max(&self) -> usize {
@@ -144,11 +142,11 @@ impl Disk for RealDisk {
 
 impl DiskFile for RealFile {
     fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> io::Result<()> {
-        platform::fs::read_exact_at(&self.file, buffer, position)
+        streamkeeper_platform::fs::read_exact_at(&self.file, buffer, position)
     }
 
     fn write_all_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
-        platform::fs::write_all_at(&self.file, bytes, position)
+        streamkeeper_platform::fs::write_all_at(&self.file, bytes, position)
     }
 
     fn len(&self) -> io::Result<u64> {
@@ -163,13 +161,13 @@ impl DiskFile for RealFile {
         match self.syncs {
             Syncs::Off => Ok(()),
             Syncs::Full => self.file.sync_data(),
-            Syncs::Supported => platform::fs::sync_as_supported(&self.file),
+            Syncs::Supported => streamkeeper_platform::fs::sync_as_supported(&self.file),
         }
     }
 
     fn begin_writeback(&self, position: u64, len: u64) {
         if self.syncs != Syncs::Off {
-            platform::system::begin_writeback(&self.file, position, len);
+            streamkeeper_platform::system::begin_writeback(&self.file, position, len);
         }
     }
 

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use streamkeeper_base::platform::Os;
 use streamkeeper_base::types::printable::shell_quoted;
+use streamkeeper_platform::Os;
 
 /// Quotes a path for a command that the user may run, if necessary.
 pub fn shell_path(path: &Path) -> String {

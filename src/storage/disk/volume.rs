@@ -3,8 +3,6 @@
 use std::path::Path;
 use std::{fs, io};
 
-use streamkeeper_base::platform;
-
 /// The size of a file system in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Volume {
@@ -16,14 +14,14 @@ pub struct Volume {
 
 /// Queries the file system that contains `dir`.
 pub fn volume(dir: &Path) -> io::Result<Volume> {
-    platform::fs::space(dir).map(|(total_bytes, usable_bytes)| Volume { total_bytes, usable_bytes })
+    streamkeeper_platform::fs::space(dir).map(|(total_bytes, usable_bytes)| Volume { total_bytes, usable_bytes })
 }
 
 /// Allocates disk space for the holes of `file` and for `bytes` more after its end, without changing its length or
 /// contents. If the allocation fails for any reason but a full disk, such as missing support in the file system, only
 /// checks that `bytes` are free in `dir`.
 pub(crate) fn reserve(file: &fs::File, dir: &Path, bytes: u64) -> io::Result<()> {
-    match platform::system::allocate(file, bytes) {
+    match streamkeeper_platform::system::allocate(file, bytes) {
         Err(error) if !super::is_out_of_space(&error) => check_free(dir, bytes),
         allocated => allocated,
     }
@@ -32,7 +30,9 @@ pub(crate) fn reserve(file: &fs::File, dir: &Path, bytes: u64) -> io::Result<()>
 /// Fails like a write to a full disk if `dir` has less than `bytes` free. Succeeds if the free space is unknown.
 pub(crate) fn check_free(dir: &Path, bytes: u64) -> io::Result<()> {
     match volume(dir) {
-        Ok(volume) if volume.usable_bytes < bytes => Err(io::Error::from_raw_os_error(platform::fs::DISK_FULL)),
+        Ok(volume) if volume.usable_bytes < bytes => {
+            Err(io::Error::from_raw_os_error(streamkeeper_platform::fs::DISK_FULL))
+        }
         Ok(_) | Err(_) => Ok(()),
     }
 }
@@ -42,7 +42,7 @@ pub fn bytes_under(dir: &Path) -> io::Result<u64> {
     let mut bytes = 0u64;
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
-        let metadata = match platform::fs::entry_metadata(&entry) {
+        let metadata = match streamkeeper_platform::fs::entry_metadata(&entry) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             metadata => metadata?,
         };

@@ -3,8 +3,6 @@
 use std::io;
 use std::path::Path;
 
-use streamkeeper_base::platform;
-
 use super::{StoreError, loss_marker, origin, retention_hold};
 
 /// The file that exists while a replacement is in progress.
@@ -17,17 +15,17 @@ pub(super) fn recover(path: &Path) -> Result<(), StoreError> {
     let marker = path.join(MARKER);
     if marker.try_exists().map_err(StoreError::io("check for", &marker))? {
         remove_data(path)?;
-        platform::fs::remove_file(&marker).map_err(StoreError::io("remove", &marker))?;
+        streamkeeper_platform::fs::remove_file(&marker).map_err(StoreError::io("remove", &marker))?;
     }
     Ok(())
 }
 
 pub(super) fn remove_data(path: &Path) -> Result<(), StoreError> {
     for dir in DATA_SUBDIRS.map(|name| path.join(name)) {
-        ignore_not_found(platform::fs::remove_dir_all(&dir), &dir)?;
+        ignore_not_found(streamkeeper_platform::fs::remove_dir_all(&dir), &dir)?;
     }
     for file in [loss_marker::FILE_NAME, origin::FILE_NAME, retention_hold::FILE_NAME].map(|name| path.join(name)) {
-        ignore_not_found(platform::fs::remove_file(&file), &file)?;
+        ignore_not_found(streamkeeper_platform::fs::remove_file(&file), &file)?;
     }
     Ok(())
 }

@@ -3,8 +3,6 @@
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
-
-use streamkeeper_base::platform;
 use streamkeeper_base::types::TimestampMs;
 
 use super::StoreError;
@@ -41,5 +39,5 @@ pub(super) fn read_time(path: &Path) -> Option<TimestampMs> {
 
 /// Makes a directory's entries durable.
 pub(super) fn sync_dir(dir: &Path) -> Result<(), StoreError> {
-    platform::fs::sync_dir(dir).map_err(StoreError::io("sync", dir))
+    streamkeeper_platform::fs::sync_dir(dir).map_err(StoreError::io("sync", dir))
 }

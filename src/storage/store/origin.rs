@@ -1,14 +1,11 @@
 //! The origin file, by which a startup recognizes a copy of a data directory.
 //!
-//! The file holds its own [identity](platform::system::file_identity) and that of the journal's sync marker. A copy of
+//! The file holds its own [identity](streamkeeper_platform::system::file_identity) and that of the journal's sync marker. A copy of
 //! a file has another identity. Every startup replaces the file, so an older one that is written over it in place does
 //! not match either.
 
-use std::fs;
-use std::io;
 use std::path::Path;
-
-use streamkeeper_base::platform;
+use std::{fs, io};
 
 use super::StoreError;
 use super::files::replace_file_with;
@@ -44,7 +41,7 @@ pub fn renew(disk: &dyn Disk, data_dir: &Path, sync_marker: &Path) -> Result<(),
 }
 
 fn identities(file: &Path, sync_marker: &Path) -> io::Result<String> {
-    let own = platform::system::file_identity(file)?;
-    let sync_marker = platform::system::file_identity(sync_marker)?;
+    let own = streamkeeper_platform::system::file_identity(file)?;
+    let sync_marker = streamkeeper_platform::system::file_identity(sync_marker)?;
     Ok(format!("{own} {sync_marker}\n"))
 }

@@ -6,8 +6,6 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-
-use streamkeeper_base::platform;
 use streamkeeper_base::types::{CollectMap, Rng, seeds};
 
 const DISK_PAGE_BYTES: usize = 4096;
@@ -34,7 +32,10 @@ pub fn read(dir: &Path) -> Files {
             if path.is_dir() {
                 pending_dirs.push(path);
             } else {
-                files.insert(path.strip_prefix(dir).unwrap().to_owned(), platform::fs::read_locked(&path).unwrap());
+                files.insert(
+                    path.strip_prefix(dir).unwrap().to_owned(),
+                    streamkeeper_platform::fs::read_locked(&path).unwrap(),
+                );
             }
         }
     }

@@ -4,13 +4,11 @@
 //! A marker file exists while a replacement is in progress. If startup finds the marker, it empties the directory,
 //! because partially copied data would look like corruption.
 
+use bytes::Bytes;
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
-
-use bytes::Bytes;
-use streamkeeper_base::platform;
 
 use super::clear::{DATA_SUBDIRS, MARKER, remove_data};
 use super::files::sync_dir;
@@ -32,13 +30,13 @@ impl DataDir {
         // `LOCK` is not copied, because Windows does not allow reading a locked file.
         private::create_file(&to.join(LOCK_FILE)).map_err(StoreError::io("create", &to.join(LOCK_FILE)))?;
         let format = from.join(FORMAT_FILE);
-        platform::fs::copy(&format, &to.join(FORMAT_FILE)).map_err(StoreError::io("copy", &format))?;
+        streamkeeper_platform::fs::copy(&format, &to.join(FORMAT_FILE)).map_err(StoreError::io("copy", &format))?;
         if with_data { copy_data(from, to, &DATA_SUBDIRS) } else { Ok(()) }
     }
 
     /// Copies the data directory `from`, including its data, while its KV store is open. See [`DataDir::copy`].
     pub fn copy_open(from: &Path, store: &mut dyn KvStore, to: &Path) -> Result<(), StoreError> {
-        if platform::fs::HAS_MANDATORY_LOCKS && SledStore::exists_in(from) {
+        if streamkeeper_platform::fs::HAS_MANDATORY_LOCKS && SledStore::exists_in(from) {
             Self::copy_by_entry(from, store, to)
         } else {
             Self::copy(from, to, true)
@@ -78,7 +76,7 @@ impl DataDir {
             }
         }
 
-        platform::fs::remove_file(&marker).map_err(StoreError::io("remove", &marker))?;
+        streamkeeper_platform::fs::remove_file(&marker).map_err(StoreError::io("remove", &marker))?;
         sync(path)?;
         drop(dir);
         Ok(())
@@ -112,7 +110,7 @@ fn copy_dir(from: &Path, to: &Path) -> Result<(), StoreError> {
         if path.is_dir() {
             copy_dir(path, &copy)?;
         } else if !SKIPPED_EXTENSIONS.contains(&extension) {
-            platform::fs::copy(path, &copy).map_err(StoreError::io("copy", path))?;
+            streamkeeper_platform::fs::copy(path, &copy).map_err(StoreError::io("copy", path))?;
         }
     }
 

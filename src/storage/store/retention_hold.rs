@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::{fs, io};
 
-use streamkeeper_base::clock::HOLD_MS;
 use streamkeeper_base::types::{Skip, TimestampMs, TopicId};
+use streamkeeper_platform::clock::HOLD_MS;
 
 use super::files::replace_file;
 use crate::disk::Disk;

@@ -3,13 +3,11 @@
 //! This store never syncs, whereas sled cannot be kept from syncing. It therefore survives a simulated crash, but not
 //! a power loss.
 
+use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
-
-use bytes::Bytes;
-use streamkeeper_base::platform;
 use streamkeeper_base::stored::Key;
 use streamkeeper_base::types::Lsn;
 
@@ -142,7 +140,7 @@ impl KvStore for ScratchStore {
     fn checkpoint(&mut self, lsn: Lsn, changes: &[Change]) -> Result<(), StoreError> {
         let new_path = self.path().with_extension("new");
         self.write_merged(&new_path, lsn, Edits::of(changes)).map_err(StoreError::io("write", &new_path))?;
-        platform::fs::rename(&new_path, &self.path()).map_err(StoreError::io("rename", &new_path))
+        streamkeeper_platform::fs::rename(&new_path, &self.path()).map_err(StoreError::io("rename", &new_path))
     }
 
     fn reserve(&mut self, changes: &[Change], bytes_max: u64) -> Result<(), StoreError> {

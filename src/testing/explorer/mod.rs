@@ -32,8 +32,9 @@ pub(crate) use explore::Explorer;
 pub use explore::Options;
 pub use report::{NO_VERDICT, Report, ReportDirectory};
 pub use scope::{Replay, Scope, Shard};
-use streamkeeper_base::signals::StopSignals;
 use streamkeeper_base::types::printable::printable_lines;
+use streamkeeper_platform::stop_signals::StopSignals;
+
 use suite::Suite;
 pub use supervisor::supervise;
 

@@ -9,9 +9,9 @@ use std::path::Path;
 use std::process::{ExitCode, Stdio};
 use std::time::Duration;
 
-use streamkeeper_base::platform::Os;
-use streamkeeper_base::platform::process::{ProcessGroup, stdin_pipe};
-use streamkeeper_base::signals::StopSignals;
+use streamkeeper_platform::Os;
+use streamkeeper_platform::process::{ProcessGroup, stdin_pipe};
+use streamkeeper_platform::stop_signals::StopSignals;
 use streamkeeper_testkit::faults::chaos::exploration::DIRECTORY_VARIABLE;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, ChildStdin, Command};

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use streamkeeper_base::platform::process::{ProcessGroup, exit_signal};
+use streamkeeper_platform::process::{ProcessGroup, exit_signal};
 use streamkeeper_testkit::faults::applications::{Ending, LINE_BYTES_MAX, LINES_MAX, STOP_GRACE};
 use tokio::process::Command;
 use tokio::time::{Instant, sleep, timeout_at};

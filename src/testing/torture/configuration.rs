@@ -4,7 +4,7 @@
 use std::fmt::{self, Display, Formatter};
 use std::path::Path;
 
-use streamkeeper_base::platform::Os;
+use streamkeeper_platform::Os;
 
 use super::Mode;
 use super::rng::WorkloadRng;

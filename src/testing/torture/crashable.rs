@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use streamkeeper_base::platform::process::ProcessGroup;
+use streamkeeper_platform::process::ProcessGroup;
 
 use super::configuration::Configuration;
 use super::host::{BrokerCommand, BrokerProcess, Host, describe_exit};

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
-use streamkeeper_base::platform::Os;
-use streamkeeper_base::platform::process::{ProcessGroup, exit_signal};
 use streamkeeper_client::Client;
+use streamkeeper_platform::Os;
+use streamkeeper_platform::process::{ProcessGroup, exit_signal};
 use streamkeeper_protocol::messages::ApiVersionsRequest;
 use streamkeeper_storage::disk::bytes_under;
 use tokio::io::{AsyncBufReadExt, BufReader};

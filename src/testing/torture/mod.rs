@@ -263,5 +263,5 @@ fn keep(dir: &Path, parent: &Path) -> Result<PathBuf, TortureError> {
 }
 
 fn remove(dir: &Path) -> Result<(), TortureError> {
-    streamkeeper_base::platform::fs::remove_dir_all(dir).map_err(TortureError::io("remove", dir))
+    streamkeeper_platform::fs::remove_dir_all(dir).map_err(TortureError::io("remove", dir))
 }

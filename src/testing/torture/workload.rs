@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use streamkeeper_base::clock::Clock;
 use streamkeeper_base::types::ErrorCode;
 use streamkeeper_client::Client;
+use streamkeeper_platform::clock::Clock;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 

@@ -10,9 +10,9 @@ use streamkeeper_http::ControlError;
 use streamkeeper_http::body::NoFields;
 use streamkeeper_http::requests::submit;
 use streamkeeper_http::responses::{HttpResult, done};
+use streamkeeper_node::{Expiry, Handle, Input, Unavailable};
 use streamkeeper_protocol::messages::{DescribeTransactionsRequest, EndTxnRequest};
 use streamkeeper_protocol::{Response, message};
-use streamkeeper_runtime::{Expiry, Handle, Input, Unavailable};
 use streamkeeper_state::transactions;
 
 use super::enabled;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use streamkeeper_broker::hook;
-use streamkeeper_runtime::Handle;
+use streamkeeper_node::Handle;
 
 use super::applications::Caller;
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use streamkeeper_node::work::Work;
 use streamkeeper_protocol::Request;
-use streamkeeper_runtime::work::Work;
 
 use super::context::Context;
 use super::{Faults, chaos, revocation};

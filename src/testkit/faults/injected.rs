@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use streamkeeper_base::types::ErrorCode;
+use streamkeeper_node::work::{Outcome, Work};
 use streamkeeper_protocol::errors::{Injection, error_names, injection, top_level_error};
 use streamkeeper_protocol::{Request, Response};
-use streamkeeper_runtime::work::{Outcome, Work};
 use tokio::time::Instant;
 
 use super::applications::PendingKill;

@@ -28,12 +28,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use streamkeeper_base::memory::in_place;
 use streamkeeper_base::types::printable::quoted;
 use streamkeeper_console::Disturbances;
+use streamkeeper_node::Handle;
+use streamkeeper_platform::budget::in_place;
 use streamkeeper_protocol::messages::DeleteTopicsRequest;
 use streamkeeper_protocol::{ApiKey, Request};
-use streamkeeper_runtime::Handle;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 

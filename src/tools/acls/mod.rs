@@ -8,10 +8,10 @@ mod usage;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead, Read, Write};
 
-use streamkeeper_base::stdout;
 use streamkeeper_base::types::access::{CLUSTER_NAME, WILDCARD};
 use streamkeeper_base::types::printable::printable;
 use streamkeeper_client::admin::{AclEntry, AclFilter, ResourcePattern};
+use streamkeeper_platform::stdout;
 
 use self::spec::{ADD, ALLOW_PRINCIPAL, CLUSTER, DENY_PRINCIPAL, FORCE, PRINCIPAL, REMOVE};
 use self::usage::Action;

@@ -11,17 +11,16 @@ mod usage;
 use std::collections::BTreeSet;
 
 use serde_json::json;
+use streamkeeper_client::admin::{AclOperation, Admin, GroupDetails, GroupType, MemberDetails};
+use streamkeeper_platform::clock::Clock;
 
 use self::offsets::OffsetPlan;
 use self::spec::FORCE;
 use self::usage::ResetRequest;
-use super::group_options::DRY_RUN;
-use streamkeeper_base::clock::Clock;
-use streamkeeper_client::admin::{AclOperation, Admin, GroupDetails, GroupType, MemberDetails};
-
 use super::command::{Invocation, Session, to_stderr};
 use super::error::Failure;
 use super::exceptions::{ILLEGAL_STATE, TOPIC_AUTHORIZATION};
+use super::group_options::DRY_RUN;
 use super::output::Output;
 use super::style::Style;
 use super::{GroupTool, ToolError, internal_topics};

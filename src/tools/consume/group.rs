@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use streamkeeper_base::clock::Clock;
 use streamkeeper_base::types::{CollectMap, ErrorCode, TimestampMs, TopicId};
 use streamkeeper_client::admin::{Admin, AdminError, TopicPartition, all};
 use streamkeeper_client::records::{HeartbeatOutcome, Member, RecordReader, replaced_topics};
+use streamkeeper_platform::clock::Clock;
 
 use super::usage::ConsumePlan;
 use super::{admin_error, start};

@@ -13,23 +13,22 @@ mod usage;
 
 use std::time::Duration;
 
+use streamkeeper_base::types::{Rng, TopicId, random_seed};
+use streamkeeper_client::admin::{Admin, AdminError};
+use streamkeeper_client::records::{Member, ReadError, RecordReader, Subscription};
+use streamkeeper_platform::clock::Clock;
+use streamkeeper_platform::stop_signals::Signals;
 use tokio::time::Instant;
 
 use self::group::GroupConsumer;
 use self::print::{Printer, StopReason};
 use self::spec::TIMEOUT_MS;
-use super::common_options::{TIMEOUT, TOPIC};
-use streamkeeper_base::clock::Clock;
-use streamkeeper_base::signals::Signals;
-use streamkeeper_base::types::{Rng, TopicId, random_seed};
-use streamkeeper_client::admin::{Admin, AdminError};
-use streamkeeper_client::records::{Member, ReadError, RecordReader, Subscription};
-
 use self::usage::{ConsumePlan, StartPosition};
 use super::ToolError;
 use super::advice::Missing;
 use super::client_properties::ClientKind;
 use super::command::{Invocation, Session, to_stderr};
+use super::common_options::{TIMEOUT, TOPIC};
 use super::error::Failure;
 use super::options::Options;
 use super::output::Output;

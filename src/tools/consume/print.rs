@@ -2,9 +2,9 @@
 
 use std::io::{self, IsTerminal};
 
-use streamkeeper_base::stdout::{self, Pipe};
 use streamkeeper_base::types::printable::{printable_json, printable_lines};
 use streamkeeper_client::records::{FetchedRecord, Visit};
+use streamkeeper_platform::stdout::{self, Pipe};
 use tokio::task::JoinHandle;
 
 use super::format::{Formatted, RecordFormatter};
@@ -44,7 +44,7 @@ impl Printer {
     pub(super) fn new(plan: &ConsumePlan) -> Self {
         // Kafka's console consumer leaves the permissions to the shell.
         if !plan.is_console {
-            streamkeeper_base::platform::permissions::restrict_stdout();
+            streamkeeper_platform::permissions::restrict_stdout();
         }
         Self {
             formatter: RecordFormatter::new(plan),

@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
+use streamkeeper_batch::TimestampType;
 use streamkeeper_client::records::FetchedRecord;
-use streamkeeper_protocol::batch::TimestampType;
 
 use crate::json_record::Decoded;
 use crate::registry::{Part, Parts, language_of_class};

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
+use streamkeeper_batch::{BatchError, BatchHeader, RecordIter, records, split, transaction_marker_key};
 use streamkeeper_client::admin::{Admin, FetchPosition, Isolation, TopicPartition, all};
 use streamkeeper_client::records::{BATCH_BYTES_MAX, RecordReader, earliest_and_latest_offsets};
-use streamkeeper_protocol::batch::{BatchError, BatchHeader, RecordIter, records, split, transaction_marker_key};
 use tokio::time::Instant;
 
 use super::admin_error;

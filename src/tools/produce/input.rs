@@ -3,8 +3,8 @@
 use std::io::{self, Read};
 
 use bytes::Bytes;
-use streamkeeper_base::clock::Clock;
 use streamkeeper_base::memory::process_limit;
+use streamkeeper_platform::clock::Clock;
 use tokio::sync::{mpsc, oneshot};
 
 use super::format::LineFormat;

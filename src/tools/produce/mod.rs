@@ -13,12 +13,11 @@ mod writer;
 
 use std::io::{IsTerminal, stdin};
 
+use streamkeeper_client::records::Producer;
+use streamkeeper_platform::stop_signals::Signals;
 use tokio::time::Instant;
 
 use self::encode::Encoder;
-use streamkeeper_base::signals::Signals;
-use streamkeeper_client::records::Producer;
-
 use self::targets::Targets;
 use self::usage::ProducePlan;
 use self::writer::{Progress, Writer, describe};

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use streamkeeper_base::clock::Clock;
 use streamkeeper_base::config::{NewTopic, TopicConfig};
 use streamkeeper_base::types::{CollectMap, ErrorCode, TimestampMs};
 use streamkeeper_client::Admin;
 use streamkeeper_client::admin::all;
 use streamkeeper_client::records::{Record, partition_of};
+use streamkeeper_platform::clock::Clock;
 
 use super::created::{Configs, CreatedTopic};
 use crate::advice::admin_error;

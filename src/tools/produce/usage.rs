@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use streamkeeper_protocol::batch::Compression;
+use streamkeeper_batch::Compression;
 
 use super::encode::{EncodePlan, SchemaChoice};
 use super::format::{LineFormat, TextFormat};

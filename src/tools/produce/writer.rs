@@ -4,10 +4,10 @@ use std::ops::Range;
 
 use streamkeeper_base::types::printable::format_offsets;
 use streamkeeper_base::types::{ErrorCode, Offset, topic_names};
+use streamkeeper_batch::Compression;
 use streamkeeper_client::admin::Subject;
 use streamkeeper_client::records::{FlushError, Producer};
 use streamkeeper_client::{Admin, AdminError};
-use streamkeeper_protocol::batch::Compression;
 
 use super::encode::Encoder;
 use super::targets::Targets;

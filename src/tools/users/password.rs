@@ -4,8 +4,8 @@ use std::fs::File;
 use std::io::{self, IsTerminal, Read, Write};
 
 use streamkeeper_base::config::unicode_text;
-use streamkeeper_base::platform::terminal::InputMode;
 use streamkeeper_base::types::printable::printable;
+use streamkeeper_platform::terminal::InputMode;
 
 use crate::ToolError;
 

@@ -7,9 +7,9 @@ use streamkeeper::protocol::messages::offset_fetch_request::OffsetFetchRequestGr
 use streamkeeper::protocol::messages::{
     CreateTopicsRequest, ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest, StreamsGroupDescribeRequest,
 };
-use streamkeeper::{Config, Coordinator};
+use streamkeeper::{Config, Coordinator, Server};
 
-use crate::support::kafka::Member;
+use crate::support::kafka::{Member, connect, produce};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_state_survives_reopening() {
@@ -55,4 +55,29 @@ async fn acknowledged_state_survives_reopening() {
     let listed = coordinator.list_groups(ListGroupsRequest::default()).await.expect("a response");
     assert_eq!(listed.groups.len(), 1);
     coordinator.close().await.expect("a clean shutdown");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn broker_takes_over_a_directory_and_its_records_are_then_out_of_the_coordinators_reach() {
+    for durability in ["synced", "relaxed"] {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let open = || Coordinator::open(dir.path(), Config::default());
+        let start = async || {
+            let mut config = Config::default();
+            config.set("durability", durability).expect("a known setting").expect("a valid value");
+            Server::builder().data_dir(dir.path()).config(config).start().await.expect("the server starts")
+        };
+        start().await.stop().await.expect("a clean shutdown");
+        let coordinator = open().await.expect("a broker's directory without records opens");
+        coordinator.ensure_topic("orders", 2).await.expect("the topic is created");
+        coordinator.close().await.expect("a clean shutdown");
+
+        for offset in [0, 1] {
+            let server = start().await;
+            assert_eq!(produce(&mut connect(server.bootstrap()).await, "orders", 1, 1).await, (0, offset));
+            server.stop().await.expect("a clean shutdown");
+            let error = open().await.err().expect("a checkpoint would drop the records").to_string();
+            assert!(error.contains("has the records of a broker"), "{error}");
+        }
+    }
 }

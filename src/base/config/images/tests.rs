@@ -3,7 +3,8 @@
 use std::fs;
 
 use super::*;
-use crate::config::{NewTopic, host_name};
+use crate::config::NewTopic;
+use crate::host::host_name;
 use crate::types::CollectMap;
 
 /// Reads `environment`, a `|`-separated list of `NAME=VALUE` without the `KAFKA_` prefix. Also returns the unused

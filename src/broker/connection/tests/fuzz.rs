@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use streamkeeper_base::types::Rng;
-use streamkeeper_runtime::Unavailable;
+use streamkeeper_node::Unavailable;
 
 use super::*;
 use crate::testing::spawn_mock_runtime;

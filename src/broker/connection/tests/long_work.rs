@@ -1,7 +1,7 @@
 //! Which requests leave the worker. With all blocking threads occupied, exactly those requests make no progress.
 
 use futures_util::FutureExt;
-use streamkeeper_protocol::batch::{BatchBuilder, Compression, NewRecord};
+use streamkeeper_batch::{BatchBuilder, Compression, NewRecord};
 use streamkeeper_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use streamkeeper_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use streamkeeper_protocol::messages::list_groups_response::ListedGroup;

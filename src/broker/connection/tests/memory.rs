@@ -1,9 +1,9 @@
 //! Connections and the memory budget: backpressure, freedom from deadlock, and prompt release of memory.
 
+use streamkeeper_node::Unavailable;
 use streamkeeper_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use streamkeeper_protocol::messages::list_groups_response::ListedGroup;
 use streamkeeper_protocol::messages::{JoinGroupRequest, OffsetCommitRequest};
-use streamkeeper_runtime::Unavailable;
 use tokio::io::DuplexStream;
 use tokio::task::JoinHandle;
 

@@ -9,13 +9,13 @@ mod slow_clients;
 
 use streamkeeper_base::types::ErrorCode;
 use streamkeeper_client::Client;
+use streamkeeper_node::mock::PendingInput;
+use streamkeeper_node::{Input, Reply};
 use streamkeeper_protocol::messages::{
     ApiVersionsRequest, ListGroupsRequest, ListGroupsResponse, StreamsGroupHeartbeatRequest,
     StreamsGroupHeartbeatResponse,
 };
 use streamkeeper_protocol::{Request, message, samples};
-use streamkeeper_runtime::mock::PendingInput;
-use streamkeeper_runtime::{Input, Reply};
 use streamkeeper_state::{coordinator, metadata};
 
 use super::*;

@@ -2,8 +2,9 @@
 //! first.
 
 use streamkeeper_base::types::{Offset, TimestampMs};
+use streamkeeper_cluster::partitions;
+use streamkeeper_node::{ClusterInput, ClusterReply};
 use streamkeeper_protocol::messages::{ProduceRequest, produce_request};
-use streamkeeper_state::partitions;
 
 use super::*;
 use crate::testing::batch;
@@ -47,10 +48,10 @@ fn describe(submission: &PendingInput) -> String {
         Input::Coordinator(coordinator::Input::StreamsGroupHeartbeat(context)) => {
             format!("heartbeat {}", context.request.member_epoch)
         }
-        Input::Partitions(partitions::Input::Append(partitions::Append { batch, .. })) => {
+        Input::Extension(ClusterInput::Partitions(partitions::Input::Append(partitions::Append { batch, .. }))) => {
             format!("append of {} bytes", batch.len())
         }
-        Input::Partitions(partitions::Input::AdvanceLogStartOffset { partition, .. }) => {
+        Input::Extension(ClusterInput::Partitions(partitions::Input::AdvanceLogStartOffset { partition, .. })) => {
             format!("advance log start of {}", partition.partition)
         }
         Input::Metadata(metadata::Input::CreateTopics(_)) => "create".to_owned(),
@@ -194,7 +195,7 @@ async fn produce_with_acks_0_gets_no_response_and_keeps_its_order() {
         log_append_time: TimestampMs(-1),
         log_start_offset: Offset(0),
     };
-    append.reply(Ok(Reply::Partitions(appended)));
+    append.reply(Ok(Reply::Extension(ClusterReply::Partitions(appended))));
     assert_eq!(epoch_of(&client.receive().await.unwrap()), 5);
 }
 

@@ -35,7 +35,7 @@ async fn receive_batches(client: &mut Client<DuplexStream>) -> usize {
     let Response::Fetch(response) = client.receive().await.unwrap() else { panic!() };
     let FetchResponse { responses, .. } = *response;
     let records = responses[0].partitions[0].records.as_ref().unwrap();
-    let batches = streamkeeper_protocol::batch::split(records).map_while(Result::ok);
+    let batches = streamkeeper_batch::split(records).map_while(Result::ok);
     batches.map(|(header, batch)| header.check_crc(batch).unwrap()).count()
 }
 

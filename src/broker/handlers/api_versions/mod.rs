@@ -1,10 +1,10 @@
 //! `ApiVersions`: lists the supported APIs, versions and features. Every client sends this request first.
 
 use streamkeeper_base::types::ErrorCode;
+use streamkeeper_node::work::Work;
 use streamkeeper_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use streamkeeper_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use streamkeeper_protocol::{ApiKey, Numbering, Response, message};
-use streamkeeper_runtime::work::Work;
 
 use crate::context::Context;
 

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use streamkeeper_base::config::TopicConfig;
 use streamkeeper_base::types::topic_names::is_internal;
 use streamkeeper_base::types::{ErrorCode, MetadataImage, Offset, TopicImage, TopicPartition};
+use streamkeeper_node::work::Work;
+use streamkeeper_node::{Slot, calls};
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::delete_records_response::{
     DeleteRecordsPartitionResult, DeleteRecordsTopicResult,
 };
 use streamkeeper_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
-use streamkeeper_runtime::work::Work;
-use streamkeeper_runtime::{Call, Slot};
 
 use super::duplicates::dedup_partitions;
 use super::per_partition::{PartitionInputs, PartitionResults};
@@ -34,7 +34,7 @@ pub(crate) fn submit(context: &Context, request: DeleteRecordsRequest, slot: Slo
         inputs.add_topic(name, partitions);
     }
     let requester = context.requester();
-    let call = |to, (partition, offset)| Call::advance_log_start(to, partition, offset).by(Arc::clone(&requester));
+    let call = |to, (partition, offset)| calls::advance_log_start(to, partition, offset).by(Arc::clone(&requester));
     inputs.submit(slot, call, build_response)
 }
 

@@ -1,9 +1,9 @@
 //! `DeleteRecords` tests. Each test acts as the runtime.
 
+use streamkeeper_cluster::partitions;
+use streamkeeper_node::{ClusterInput, ClusterReply, Input, Reply, Unavailable};
 use streamkeeper_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use streamkeeper_protocol::{Response, StrBytes};
-use streamkeeper_runtime::{Input, Reply, Unavailable};
-use streamkeeper_state::partitions;
 
 use super::*;
 use crate::testing::{Fixture, partition, response_of};
@@ -36,16 +36,20 @@ async fn partition_results_keep_the_request_order() {
     let submitted: Vec<_> = submissions
         .iter()
         .map(|submission| match submission.input() {
-            Input::Partitions(partitions::Input::AdvanceLogStartOffset { partition, offset, .. }) => {
-                (*partition, *offset)
-            }
+            Input::Extension(ClusterInput::Partitions(partitions::Input::AdvanceLogStartOffset {
+                partition,
+                offset,
+                ..
+            })) => (*partition, *offset),
             other => panic!("{other:?}"),
         })
         .collect();
     assert_eq!(submitted, [(partition(orders, 1), Offset(-1)), (partition(orders, 0), Offset(5))]);
     let rejected = partitions::Reply::Rejected { error: ErrorCode::OffsetOutOfRange, log_start_offset: Offset(0) };
-    submissions.remove(1).reply(Ok(Reply::Partitions(rejected)));
-    submissions.remove(0).reply(Ok(Reply::Partitions(partitions::Reply::LogStartOffset { low_watermark: Offset(7) })));
+    submissions.remove(1).reply(Ok(Reply::Extension(ClusterReply::Partitions(rejected))));
+    submissions.remove(0).reply(Ok(Reply::Extension(ClusterReply::Partitions(partitions::Reply::LogStartOffset {
+        low_watermark: Offset(7),
+    }))));
     assert_eq!(
         results(work).await,
         [
@@ -67,9 +71,11 @@ async fn last_offset_of_a_duplicate_partition_wins() {
     let submission = submissions.remove(0);
     assert!(matches!(
         submission.input(),
-        Input::Partitions(partitions::Input::AdvanceLogStartOffset { offset: Offset(2), .. })
+        Input::Extension(ClusterInput::Partitions(partitions::Input::AdvanceLogStartOffset { offset: Offset(2), .. }))
     ));
-    submission.reply(Ok(Reply::Partitions(partitions::Reply::LogStartOffset { low_watermark: Offset(2) })));
+    submission.reply(Ok(Reply::Extension(ClusterReply::Partitions(partitions::Reply::LogStartOffset {
+        low_watermark: Offset(2),
+    }))));
     assert_eq!(results(work).await, [(0, 2, 0)]);
 }
 
@@ -81,7 +87,9 @@ async fn compact_only_topic_is_a_policy_violation() {
     let work = start(&fixture, vec![topic("table", &[(0, 1), (3, 1)]), topic("windowed", &[(0, 1)])]).await;
     let mut submissions = fixture.inbox.drain();
     assert_eq!(submissions.len(), 1);
-    submissions.remove(0).reply(Ok(Reply::Partitions(partitions::Reply::LogStartOffset { low_watermark: Offset(1) })));
+    submissions.remove(0).reply(Ok(Reply::Extension(ClusterReply::Partitions(partitions::Reply::LogStartOffset {
+        low_watermark: Offset(1),
+    }))));
     assert_eq!(
         results(work).await,
         [(0, -1, ErrorCode::PolicyViolation.code()), (3, -1, ErrorCode::UnknownTopicOrPartition.code()), (0, 1, 0)]

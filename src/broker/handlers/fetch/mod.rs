@@ -20,12 +20,12 @@ pub(crate) use session_cache::FetchSessionCache;
 use streamkeeper_base::types::access::Operation;
 use streamkeeper_base::types::topic_names::OFFSETS_TOPIC;
 use streamkeeper_base::types::{ErrorCode, MetadataImage, TimestampMs, TopicId, TopicName, TopicPartition};
+use streamkeeper_log::{Bounds, PartitionLog};
+use streamkeeper_node::work::{Outcome, Work};
 use streamkeeper_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use streamkeeper_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
 use streamkeeper_protocol::messages::{FetchRequest, FetchResponse};
 use streamkeeper_protocol::{StrBytes, message, topic_id, wire_uuid};
-use streamkeeper_runtime::work::{Outcome, Work};
-use streamkeeper_storage::log::{Bounds, PartitionLog};
 
 use super::topics::{self, TopicRef};
 use crate::authorization::RequestAuthorizer;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use streamkeeper_base::types::{ErrorCode, Offset, TopicId, TopicName};
+use streamkeeper_log::PartitionLog;
 use streamkeeper_protocol::messages::fetch_request::FetchPartition;
-use streamkeeper_storage::log::PartitionLog;
 
 /// A topic as the request identifies it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use streamkeeper_base::memory::Reservation;
 use streamkeeper_base::types::{ErrorCode, Offset, TimestampMs};
+use streamkeeper_log::{AbortedTxn, Bounds, PartitionLog, ReadBatches, ReadError, ReadLimit};
+use streamkeeper_platform::budget::Reservation;
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::fetch_response::{AbortedTransaction, EpochEndOffset, PartitionData};
-use streamkeeper_storage::log::{AbortedTxn, Bounds, PartitionLog, ReadBatches, ReadError, ReadLimit};
 
 use super::partition::{NoLog, Partition};
 use crate::context::Context;

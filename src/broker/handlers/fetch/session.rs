@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 
 use streamkeeper_base::types::{AccessImage, ErrorCode, MetadataImage, Principal};
+use streamkeeper_log::{Bounds, PartitionLog, Watch, Watcher};
 use streamkeeper_protocol::messages::fetch_response::PartitionData;
-use streamkeeper_storage::log::{Bounds, PartitionLog, Watch, Watcher};
 
 use super::partition::{Partition, PartitionKey, PartitionParams};
 

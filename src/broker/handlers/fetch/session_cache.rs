@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use parking_lot::{Mutex, MutexGuard};
 use streamkeeper_base::memory::Share;
 use streamkeeper_base::types::{ErrorCode, IS_CHECKED_BUILD, Rng, TimestampMs, topic_names};
-use streamkeeper_storage::log::{Bounds, Watcher};
+use streamkeeper_log::{Bounds, Watcher};
 
 use super::partition::{Partition, PartitionKey, PartitionParams, TopicKey};
 use super::session::{FetchSession, PartitionStatus, ReadConditions};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use streamkeeper_base::types::TimestampMs;
-use streamkeeper_storage::log::{Bounds, PartitionLog, ReadLimit, Watch, Watcher};
+use streamkeeper_log::{Bounds, PartitionLog, ReadLimit, Watch, Watcher};
 
 use super::partition::Partition;
 use super::session_cache::FetchContext;

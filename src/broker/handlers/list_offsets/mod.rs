@@ -6,12 +6,12 @@ use std::sync::Arc;
 use streamkeeper_base::types::access::{Operation, ResourceType};
 use streamkeeper_base::types::topic_names::OFFSETS_TOPIC;
 use streamkeeper_base::types::{ErrorCode, Offset, TimestampMs, TopicImage};
+use streamkeeper_log::PartitionLog;
+use streamkeeper_node::work::{Outcome, Work};
 use streamkeeper_protocol::messages::list_offsets_request::ListOffsetsPartition;
 use streamkeeper_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use streamkeeper_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use streamkeeper_protocol::{StrBytes, message};
-use streamkeeper_runtime::work::{Outcome, Work};
-use streamkeeper_storage::log::PartitionLog;
 
 use super::topics::{self, TopicRef};
 use crate::Shared;

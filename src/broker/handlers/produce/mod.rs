@@ -16,20 +16,22 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use streamkeeper_base::memory::{Pool, Purpose, StateKind};
+use streamkeeper_base::memory::StateKind;
 use streamkeeper_base::types::topic_names::is_internal;
 use streamkeeper_base::types::{ErrorCode, MetadataImage, TopicId, TopicPartition, TransactionalId};
-use streamkeeper_protocol::batch::{self, BatchHeader, BatchMeta, Compression, Effort, Invalid, RecordError};
+use streamkeeper_batch::{BatchHeader, BatchMeta, Compression, Effort, Invalid, RecordError};
+use streamkeeper_cluster::partitions;
+use streamkeeper_node::work::{Outcome, Work};
+use streamkeeper_node::{AppendReply, Call, Pending, Slot, Unavailable, calls};
+use streamkeeper_platform::budget::{Pool, Purpose};
 use streamkeeper_protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, PartitionProduceResponse, TopicProduceResponse,
 };
 use streamkeeper_protocol::messages::{ProduceRequest, ProduceResponse, produce_request};
 use streamkeeper_protocol::versions::PRODUCE_IDS_SINCE;
 use streamkeeper_protocol::{StrBytes, message, topic_id, wire_uuid};
-use streamkeeper_runtime::work::{Outcome, Work};
-use streamkeeper_runtime::{AppendReply, Call, Pending, Slot, Unavailable};
+use streamkeeper_state::ReplyTo;
 use streamkeeper_state::transactions::{IfNotAdded, TxnWrite};
-use streamkeeper_state::{ReplyTo, partitions};
 
 pub(crate) use rules::RulesCache;
 pub use rules::TopicRules;
@@ -219,7 +221,7 @@ fn append(
     let has_epoch_per_transaction = version >= IMPLICIT_ADD_SINCE;
     move |to| {
         let append = partitions::Append { to, partition, meta, batch, has_epoch_per_transaction };
-        Call::append(append, txn_write)
+        calls::append(append, txn_write)
     }
 }
 
@@ -327,7 +329,7 @@ impl Validator<'_> {
 
         let records = data.records.as_ref().expect("a request with null records has been rejected");
         let rules = topic_rules.of_partition(data.index, self.context.handle().wall(), self.context.version);
-        match batch::validate_with_effort(records, &rules, self.context.handle().memory(), effort) {
+        match streamkeeper_batch::validate_with_effort(records, &rules, self.context.handle().memory(), effort) {
             Ok(valid) => Ok(ValidBatch { partition, meta: valid.meta, batch: self.take_batch(records, valid.batch) }),
             Err(invalid) if effort.is_exhausted() => Err(invalid.error.into()),
             Err(invalid) => Err(self.batch_error(partition, invalid)),

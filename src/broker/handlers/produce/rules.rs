@@ -6,7 +6,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use streamkeeper_base::config::{CompressionType, Config, MessageTimestampType, TopicConfig};
 use streamkeeper_base::types::{MetadataImage, TimestampMs, TopicId, TopicImage, TopicName};
-use streamkeeper_protocol::batch::{Compression, Rules, TimestampType};
+use streamkeeper_batch::{Compression, Rules, TimestampType};
 
 type Configs = Arc<BTreeMap<String, String>>;
 

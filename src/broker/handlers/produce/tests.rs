@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 use streamkeeper_base::types::{Offset, TimestampMs};
+use streamkeeper_node::mock::PendingInput;
+use streamkeeper_node::{ClusterInput, ClusterReply, Input, Reply};
 use streamkeeper_protocol::Response;
 use streamkeeper_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use streamkeeper_runtime::mock::PendingInput;
-use streamkeeper_runtime::{Input, Reply};
 
 use super::*;
 use crate::testing::{Fixture, START, batch, outcome_of, partition};
@@ -35,7 +35,7 @@ fn reply_appended(submission: PendingInput, base_offset: i64) {
         log_append_time: TimestampMs(-1),
         log_start_offset: Offset(2),
     };
-    submission.reply(Ok(Reply::Partitions(reply)));
+    submission.reply(Ok(Reply::Extension(ClusterReply::Partitions(reply))));
 }
 
 #[tokio::test]
@@ -48,9 +48,11 @@ async fn batches_are_submitted_together_and_results_keep_the_request_order() {
     let submitted: Vec<_> = submissions
         .iter()
         .map(|submission| match submission.input() {
-            Input::Partitions(partitions::Input::Append(partitions::Append { partition, meta, .. })) => {
-                (*partition, meta.offset_count)
-            }
+            Input::Extension(ClusterInput::Partitions(partitions::Input::Append(partitions::Append {
+                partition,
+                meta,
+                ..
+            }))) => (*partition, meta.offset_count),
             other => panic!("{other:?}"),
         })
         .collect();
@@ -94,7 +96,7 @@ async fn batch_rejected_by_the_runtime_reports_its_error_and_the_log_start() {
     let work = start(&fixture, 9, 1, vec![topic("orders", &[(0, batch(&["a"]))])]).await;
     let rejected =
         partitions::Reply::Rejected { error: ErrorCode::OutOfOrderSequenceNumber, log_start_offset: Offset(3) };
-    fixture.inbox.next().await.remove(0).reply(Ok(Reply::Partitions(rejected)));
+    fixture.inbox.next().await.remove(0).reply(Ok(Reply::Extension(ClusterReply::Partitions(rejected))));
     let result = partitions_of(work, 9).await.remove(0);
     assert_eq!(
         (result.error_code, result.base_offset, result.log_start_offset),
@@ -125,9 +127,10 @@ async fn invalid_batch_is_not_submitted_and_the_response_explains_why() {
         (ErrorCode::CorruptMessage.code(), -1, None)
     );
 
-    let mut builder = batch::BatchBuilder::new();
+    let mut builder = streamkeeper_batch::BatchBuilder::new();
     for key in [Some(&b"k"[..]), None] {
-        let record = batch::NewRecord { timestamp: START, key, ..batch::NewRecord::default() };
+        let record =
+            streamkeeper_batch::NewRecord { timestamp: START, key, ..streamkeeper_batch::NewRecord::default() };
         builder.push(&record).unwrap();
     }
     for version in [3, 8, 9] {
@@ -200,10 +203,12 @@ async fn empty_request_gets_an_empty_response_and_null_records_close_the_connect
 async fn a_transactional_batch_needs_a_transactional_id() {
     let mut fixture = Fixture::new();
     fixture.topic("orders", 1, &[]);
-    let mut builder = batch::BatchBuilder::new()
+    let mut builder = streamkeeper_batch::BatchBuilder::new()
         .producer(streamkeeper_base::types::ProducerId(1), streamkeeper_base::types::ProducerEpoch(0), 0)
         .transactional();
-    builder.push(&batch::NewRecord { timestamp: START, ..batch::NewRecord::default() }).unwrap();
+    builder
+        .push(&streamkeeper_batch::NewRecord { timestamp: START, ..streamkeeper_batch::NewRecord::default() })
+        .unwrap();
     let records = builder.build().unwrap().freeze();
     for acks in [-1, 7] {
         let work = start(&fixture, 9, acks, vec![topic("orders", &[(0, records.clone()), (9, batch(&["a"]))])]).await;
@@ -220,8 +225,10 @@ async fn transactional_batches_in_a_request_must_have_the_same_producer() {
     let batch_of = |producer_id, epoch| {
         let id = streamkeeper_base::types::ProducerId(producer_id);
         let epoch = streamkeeper_base::types::ProducerEpoch(epoch);
-        let mut builder = batch::BatchBuilder::new().producer(id, epoch, 0).transactional();
-        builder.push(&batch::NewRecord { timestamp: START, ..batch::NewRecord::default() }).unwrap();
+        let mut builder = streamkeeper_batch::BatchBuilder::new().producer(id, epoch, 0).transactional();
+        builder
+            .push(&streamkeeper_batch::NewRecord { timestamp: START, ..streamkeeper_batch::NewRecord::default() })
+            .unwrap();
         builder.build().unwrap().freeze()
     };
     for other in [batch_of(2, 0), batch_of(1, 1)] {
@@ -248,7 +255,9 @@ async fn last_batch_of_a_duplicate_partition_wins() {
     let mut submissions = fixture.inbox.next().await;
     assert_eq!(submissions.len(), 1);
     let submission = submissions.remove(0);
-    let Input::Partitions(partitions::Input::Append(partitions::Append { meta, .. })) = submission.input() else {
+    let Input::Extension(ClusterInput::Partitions(partitions::Input::Append(partitions::Append { meta, .. }))) =
+        submission.input()
+    else {
         panic!()
     };
     assert_eq!(meta.offset_count, 2);
@@ -261,8 +270,10 @@ async fn last_batch_of_a_duplicate_partition_wins() {
 async fn recompression_growth_is_charged_and_batches_beyond_the_allowance_get_a_retriable_error() {
     let mut fixture = Fixture::with_budget(2_000_000);
     fixture.topic("plain", 4, &[("compression.type", "uncompressed")]);
-    let mut builder = batch::BatchBuilder::new().compression(batch::Compression::Lz4);
-    builder.push(&batch::NewRecord { timestamp: START, value: Some(&vec![0; 150_000]), ..Default::default() }).unwrap();
+    let mut builder = streamkeeper_batch::BatchBuilder::new().compression(streamkeeper_batch::Compression::Lz4);
+    builder
+        .push(&streamkeeper_batch::NewRecord { timestamp: START, value: Some(&vec![0; 150_000]), ..Default::default() })
+        .unwrap();
     let records = builder.build().unwrap().freeze();
     let work = start(&fixture, 9, -1, vec![topic("plain", &[0, 1, 2, 3].map(|index| (index, records.clone())))]).await;
     assert!(fixture.used(Purpose::Produce) > 290_000);
@@ -276,9 +287,9 @@ async fn recompression_growth_is_charged_and_batches_beyond_the_allowance_get_a_
 async fn a_response_lists_a_bounded_number_of_invalid_records() {
     let mut fixture = Fixture::new();
     fixture.topic("keyed", 3, &[("cleanup.policy", "compact")]);
-    let mut builder = batch::BatchBuilder::new();
+    let mut builder = streamkeeper_batch::BatchBuilder::new();
     for _ in 0..600 {
-        builder.push(&batch::NewRecord { timestamp: START, ..Default::default() }).unwrap();
+        builder.push(&streamkeeper_batch::NewRecord { timestamp: START, ..Default::default() }).unwrap();
     }
     let records = builder.build().unwrap().freeze();
     let work = start(&fixture, 9, -1, vec![topic("keyed", &[0, 1, 2].map(|index| (index, records.clone())))]).await;
@@ -297,7 +308,10 @@ async fn batch_stays_in_its_frame_only_if_it_is_large_and_fills_the_frame() {
         let request = message!(ProduceRequest { acks: -1, topic_data: vec![topic("orders", &[(0, records.clone())])] });
         let _work = submit(&context, &request, fixture.shared.handle.reserve().await.unwrap());
         let submissions = fixture.inbox.next().await;
-        let Input::Partitions(partitions::Input::Append(append)) = submissions[0].input() else { panic!() };
+        let Input::Extension(ClusterInput::Partitions(partitions::Input::Append(append))) = submissions[0].input()
+        else {
+            panic!()
+        };
         assert_eq!(append.batch, records);
         assert_eq!(append.batch.as_ptr() == records.as_ptr(), stays, "{value_bytes} and {other_bytes} bytes");
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use streamkeeper_base::types::{ErrorCode, TopicPartition};
-use streamkeeper_state::share_partitions::{AcknowledgeError, AcknowledgeType, Acknowledgement};
+use streamkeeper_cluster::share_partitions::{AcknowledgeError, AcknowledgeType, Acknowledgement};
 
 /// The acknowledgements of one request.
 pub(super) struct Acknowledgements {

@@ -8,15 +8,15 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use streamkeeper_base::config::{GroupConfig, IsolationLevel, OffsetReset};
-use streamkeeper_base::memory::Reservation;
 use streamkeeper_base::types::{ErrorCode, Offset, TimestampMs, TopicPartition};
-use streamkeeper_protocol::messages::ShareFetchRequest;
-use streamkeeper_runtime::{Call, Pending, Unavailable};
-use streamkeeper_state::ReplyTo;
-use streamkeeper_state::share_partitions::{
+use streamkeeper_cluster::share_partitions::{
     self, AcquireLimits, AcquiredRecords, Available, FetchedBatch, Reply, SessionId, SessionUpdate,
 };
-use streamkeeper_storage::log::{Bounds, PartitionLog, ReadError, ShareBatch, ShareBatches, ShareRead, Watcher};
+use streamkeeper_log::{Bounds, PartitionLog, ReadError, ShareBatch, ShareBatches, ShareRead, Watcher};
+use streamkeeper_node::{Pending, Unavailable, calls};
+use streamkeeper_platform::budget::Reservation;
+use streamkeeper_protocol::messages::ShareFetchRequest;
+use streamkeeper_state::ReplyTo;
 
 use super::config_of;
 use crate::context::Context;
@@ -224,7 +224,7 @@ impl ShareFetch {
         input: impl FnOnce(ReplyTo) -> share_partitions::Input,
     ) -> Result<Pending<Reply>, Unavailable> {
         let slot = self.context.handle().reserve().await?;
-        Ok(slot.call(|to| Call::share_partitions(input(to))))
+        Ok(slot.call(|to| calls::share_partitions(input(to))))
     }
 
     async fn find_available(

@@ -10,6 +10,11 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use streamkeeper_base::config::GroupConfig;
 use streamkeeper_base::types::{ErrorCode, TopicId, TopicPartition, group_adjacent};
+use streamkeeper_cluster::share_partitions::{
+    AcknowledgeError, CLOSE_EPOCH, OPEN_EPOCH, SessionId, SessionUpdate, ShareRequest,
+};
+use streamkeeper_node::work::{Outcome, Work};
+use streamkeeper_node::{Pending, Slot, Unavailable, calls};
 use streamkeeper_protocol::messages::share_acknowledge_response::{self, ShareAcknowledgeTopicResponse};
 use streamkeeper_protocol::messages::share_fetch_response::{
     AcquiredRecords, PartitionData, ShareFetchableTopicResponse,
@@ -18,11 +23,6 @@ use streamkeeper_protocol::messages::{
     ShareAcknowledgeRequest, ShareAcknowledgeResponse, ShareFetchRequest, ShareFetchResponse,
 };
 use streamkeeper_protocol::{ErrorMessages, Response, StrBytes, is_share_member_id, message, topic_id, wire_uuid};
-use streamkeeper_runtime::work::{Outcome, Work};
-use streamkeeper_runtime::{Call, Pending, Slot, Unavailable};
-use streamkeeper_state::share_partitions::{
-    AcknowledgeError, CLOSE_EPOCH, OPEN_EPOCH, SessionId, SessionUpdate, ShareRequest,
-};
 
 pub(crate) use locks::ShareFetchLocks;
 
@@ -223,7 +223,7 @@ fn config_of(context: &Context, session: &SessionId) -> GroupConfig {
 
 /// Submits the request immediately, which fixes its position in the processing order. Returns the pending reply.
 fn submit(slot: Slot, request: ShareRequest) -> Pending<Result<SessionUpdate, ErrorCode>> {
-    slot.call(|to| Call::begin_share_request(to, request))
+    slot.call(|to| calls::begin_share_request(to, request))
 }
 
 fn run_fallible<T: Into<Response> + 'static>(

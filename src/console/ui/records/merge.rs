@@ -7,9 +7,9 @@ use std::collections::{BinaryHeap, VecDeque};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use streamkeeper_batch::BatchHeader;
 use streamkeeper_http::responses::HttpError;
-use streamkeeper_protocol::batch::BatchHeader;
-use streamkeeper_storage::log::{PartitionLog, ReadBatches};
+use streamkeeper_log::{PartitionLog, ReadBatches};
 
 use super::cursor::Position;
 use super::reader::{READ_BYTES, Reader, Visited, unreadable};

@@ -25,8 +25,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use streamkeeper_base::types::TopicPartition;
 use streamkeeper_http::responses::{HttpError, HttpResult, with_content_type};
-use streamkeeper_runtime::Handle;
-use streamkeeper_storage::log::PartitionLog;
+use streamkeeper_log::PartitionLog;
+use streamkeeper_node::Handle;
 
 use super::listing::SEARCH;
 use super::to_json;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::Serialize;
 use streamkeeper_base::types::{Offset, TimestampMs};
 use streamkeeper_http::responses::HttpError;
-use streamkeeper_storage::log::PartitionLog;
+use streamkeeper_log::PartitionLog;
 
 use super::cursor::{Cursor, Position};
 use super::decode::{Decoder, Formats};

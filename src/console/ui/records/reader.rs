@@ -3,9 +3,9 @@
 use std::ops::{ControlFlow, Range};
 
 use streamkeeper_base::types::Offset;
+use streamkeeper_batch::{BatchHeader, Chunk, FieldKind, RecordInfo, RecordStream};
 use streamkeeper_http::responses::HttpError;
-use streamkeeper_protocol::batch::{self, BatchHeader, Chunk, FieldKind, RecordInfo, RecordStream};
-use streamkeeper_storage::log::{PartitionLog, ReadBatches, ReadLimit};
+use streamkeeper_log::{PartitionLog, ReadBatches, ReadLimit};
 
 use super::limits::Limits;
 
@@ -147,7 +147,7 @@ impl Reader {
         mut visit: impl FnMut(Visited<'_>) -> ControlFlow<()>,
     ) -> Result<Option<i64>, HttpError> {
         let mut stopped_at = None;
-        for batch in batch::split(batches) {
+        for batch in streamkeeper_batch::split(batches) {
             let (header, batch) = batch.map_err(|error| unreadable(log, error))?;
             if header.base_offset.0 >= offsets.end || stopped_at.is_some() {
                 break;

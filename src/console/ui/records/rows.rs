@@ -7,9 +7,9 @@ use std::ops::ControlFlow;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde::Serialize;
 use streamkeeper_base::types::Offset;
+use streamkeeper_batch::{BatchHeader, FieldKind};
 use streamkeeper_http::responses::HttpError;
-use streamkeeper_protocol::batch::{BatchHeader, FieldKind};
-use streamkeeper_storage::log::PartitionLog;
+use streamkeeper_log::PartitionLog;
 
 use super::decode::Decoder;
 use super::decoded::Decoded;

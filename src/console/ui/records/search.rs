@@ -1,8 +1,8 @@
 //! Matches records against search text, in the form in which the web UI shows them. `docs/web-ui.md` has the syntax.
 
 use regex::bytes::{Regex, RegexBuilder};
+use streamkeeper_batch::FieldKind;
 use streamkeeper_http::responses::HttpError;
-use streamkeeper_protocol::batch::FieldKind;
 
 use super::decode::Decoder;
 use super::decoded::Decoded;

@@ -1,6 +1,6 @@
 //! Renders committed offsets and classic groups as the records that Kafka keeps in `__consumer_offsets`.
 //!
-//! This module only reads the coordinator's state. `runtime/engine/offsets_topic.rs` appends the records to the topic.
+//! This module only reads the coordinator's state. `node/engine/offsets_topic.rs` appends the records to the topic.
 
 mod format;
 
@@ -8,8 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use streamkeeper_base::types::topic_names::offsets_partition_of;
-use streamkeeper_base::types::{GroupId, Lsn, TimestampMs};
-use streamkeeper_protocol::batch::{BatchBuilder, NewRecord};
+use streamkeeper_base::types::{GroupId, Lsn};
 
 use super::classic::records::GroupMetadataValue;
 use super::offsets::{CommittedOffset, TopicKey};
@@ -21,12 +20,14 @@ pub const PAGE_BYTES: usize = 512 * 1024;
 /// The maximum number of groups that one page of the state visits, including those that it skips.
 const PAGE_GROUPS_MAX: usize = 10_000;
 
+/// A key, and its value unless the record is a tombstone.
+pub type PageRecord = (Vec<u8>, Option<Vec<u8>>);
+
 /// The records for one journal entry, as a batch for each partition of the topic.
 #[derive(Debug)]
 pub struct Page {
     partition_count: i32,
-    timestamp: TimestampMs,
-    batches: BTreeMap<i32, BatchBuilder>,
+    batches: BTreeMap<i32, Vec<PageRecord>>,
     bytes: usize,
 }
 
@@ -83,12 +84,12 @@ impl SeenKeys {
 }
 
 impl Page {
-    pub const fn new(partition_count: i32, timestamp: TimestampMs) -> Self {
-        Self { partition_count, timestamp, batches: BTreeMap::new(), bytes: 0 }
+    pub const fn new(partition_count: i32) -> Self {
+        Self { partition_count, batches: BTreeMap::new(), bytes: 0 }
     }
 
     /// Each partition that has records, with its batch.
-    pub fn into_batches(self) -> BTreeMap<i32, BatchBuilder> {
+    pub fn into_batches(self) -> BTreeMap<i32, Vec<PageRecord>> {
         self.batches
     }
 
@@ -209,9 +210,7 @@ impl Page {
 
     fn push(&mut self, partition: i32, key: &[u8], value: Option<&[u8]>) {
         self.bytes += key.len() + value.map_or(0, <[u8]>::len);
-        let record = NewRecord { timestamp: self.timestamp, key: Some(key), value, headers: &[] };
-        let batch = self.batches.entry(partition).or_default();
-        batch.push(&record).expect("a record that fits in a journal entry fits in a batch");
+        self.batches.entry(partition).or_default().push((key.to_vec(), value.map(<[u8]>::to_vec)));
     }
 }
 

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use streamkeeper_base::platform::fs::TOO_MANY_FILES;
+use streamkeeper_platform::fs::TOO_MANY_FILES;
 
 /// The faulty directories, each with the error code that it returns.
 #[derive(Clone, Default)]

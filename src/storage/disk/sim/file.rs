@@ -2,8 +2,8 @@
 
 use std::io;
 
-use streamkeeper_base::platform::Os;
 use streamkeeper_base::types::TimestampMs;
+use streamkeeper_platform::Os;
 
 use super::namespace::NodeId;
 use super::{Fault, SimDisk};

@@ -31,8 +31,8 @@ use std::path::Path;
 use std::sync::{Arc, Weak};
 
 use parking_lot::{Mutex, MutexGuard, RwLock, RwLockWriteGuard};
-use streamkeeper_base::platform::Os;
 use streamkeeper_base::types::{CollectMap, Rng, TimestampMs};
+use streamkeeper_platform::Os;
 
 use super::{DirEntry, Disk, DiskFile, OpenMode, Volume};
 use dir_faults::DirFaults;

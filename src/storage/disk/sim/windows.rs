@@ -3,7 +3,7 @@
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-use streamkeeper_base::platform::Os;
+use streamkeeper_platform::Os;
 
 use super::State;
 use super::namespace::NodeId;

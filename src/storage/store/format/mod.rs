@@ -10,8 +10,6 @@ mod tests;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Seek, Write};
 use std::path::{Path, PathBuf};
-
-use streamkeeper_base::platform;
 use streamkeeper_base::types::ClusterId;
 
 use super::files::{replace_file, sync_dir};
@@ -147,7 +145,7 @@ impl DataDir {
     /// first write that creates a file.
     fn check_subdirs_writable(&self) -> Result<(), StoreError> {
         for dir in [self.journal_dir(), self.store_dir(), self.second_copy_dir(), self.logs_dir()] {
-            match platform::permissions::check_writable(&dir) {
+            match streamkeeper_platform::permissions::check_writable(&dir) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {
                     return Err(write_error("access", &dir)(error));
                 }
@@ -226,22 +224,22 @@ impl DataDir {
         let others =
             [retention_hold::FILE_NAME, kept_retention::FILE_NAME, initial_options::FILE_NAME, last_backup::TIME_FILE];
         for name in std::iter::once(FORMAT_FILE).chain(others) {
-            let _ = platform::fs::remove_file(&self.path.join(name));
-            let _ = platform::fs::remove_file(&self.path.join(name).with_extension("new"));
+            let _ = streamkeeper_platform::fs::remove_file(&self.path.join(name));
+            let _ = streamkeeper_platform::fs::remove_file(&self.path.join(name).with_extension("new"));
         }
         for dir in [self.journal_dir(), self.store_dir(), self.second_copy_dir(), self.logs_dir()] {
-            let _ = platform::fs::remove_dir_all(&dir);
+            let _ = streamkeeper_platform::fs::remove_dir_all(&dir);
         }
-        let _ = platform::fs::remove_file(&self.path.join(LOCK_FILE));
+        let _ = streamkeeper_platform::fs::remove_file(&self.path.join(LOCK_FILE));
     }
 
     /// Makes the directory invalid until [`DataDir::finish`], and removes its KV store and its journal.
     pub fn keep_only_logs(&self) -> Result<(), StoreError> {
         let format = self.path.join(FORMAT_FILE);
-        clear::ignore_not_found(platform::fs::remove_file(&format), &format)?;
+        clear::ignore_not_found(streamkeeper_platform::fs::remove_file(&format), &format)?;
         sync_dir(&self.path)?;
         let dirs = [self.journal_dir(), self.store_dir(), self.second_copy_dir()];
-        dirs.iter().try_for_each(|dir| clear::ignore_not_found(platform::fs::remove_dir_all(dir), dir))
+        dirs.iter().try_for_each(|dir| clear::ignore_not_found(streamkeeper_platform::fs::remove_dir_all(dir), dir))
     }
 
     /// Writes `FORMAT`, which makes the directory valid. All other contents must already be durable.
@@ -364,7 +362,10 @@ fn write_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> S
 
 fn lock(path: &Path) -> Result<FileLock, StoreError> {
     let lock_path = path.join(LOCK_FILE);
-    let opened = platform::fs::open(private::options().read(true).write(true).create(true).truncate(false), &lock_path);
+    let opened = streamkeeper_platform::fs::open(
+        private::options().read(true).write(true).create(true).truncate(false),
+        &lock_path,
+    );
     let mut lock = opened.map_err(write_error("open the lock file in", path))?;
     match lock.try_lock() {
         Ok(()) => {}

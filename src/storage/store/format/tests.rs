@@ -171,7 +171,7 @@ fn only_one_process_can_open_a_data_directory() {
     let text = error.to_string();
     assert!(matches!(error, StoreError::InUse { .. }), "{text}");
     let names_holder = text.contains(&format!("(pid {})", std::process::id()));
-    assert!(names_holder || platform::fs::HAS_MANDATORY_LOCKS, "{text}");
+    assert!(names_holder || streamkeeper_platform::fs::HAS_MANDATORY_LOCKS, "{text}");
     assert!(!DataDir::is_abandoned(dir.path()));
     drop(data);
     assert!(DataDir::is_abandoned(dir.path()));

@@ -11,8 +11,6 @@ use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, ErrorKind, Write};
 use std::path::{Path, PathBuf};
-
-use streamkeeper_base::platform;
 use tempfile::TempDir;
 
 use super::StoreError;
@@ -148,7 +146,7 @@ impl WorkingCopy {
         if is_unsynced {
             private::create_file(&path).map_err(StoreError::io("create", &path))?;
         } else {
-            platform::fs::remove_file(&path).map_err(StoreError::io("remove", &path))?;
+            streamkeeper_platform::fs::remove_file(&path).map_err(StoreError::io("remove", &path))?;
         }
         Ok(())
     }
@@ -207,7 +205,7 @@ impl Drop for WorkingCopy {
     fn drop(&mut self) {
         if !self.is_active {
             // If this fails, the next startup removes the directory.
-            let _ = platform::fs::remove_dir_all(&self.path());
+            let _ = streamkeeper_platform::fs::remove_dir_all(&self.path());
         }
     }
 }
@@ -245,7 +243,7 @@ impl Listing {
         for number in self.dirs.iter().filter(|number| **number != active) {
             let path = parent.join(number.to_string());
             let new_path = parent.join(format!("{number}{REPLACED_SUFFIX}"));
-            match platform::fs::rename(&path, &new_path) {
+            match streamkeeper_platform::fs::rename(&path, &new_path) {
                 // overlayfs cannot rename a directory of an image layer, and Windows cannot rename a directory that a
                 // virus scanner is reading. Copy it instead. The caller removes the original.
                 Err(error) if matches!(error.kind(), ErrorKind::CrossesDevices | ErrorKind::ResourceBusy) => {
@@ -262,11 +260,11 @@ impl Listing {
     fn remove_all_but(&self, parent: &Path, active: Option<u64>) -> Result<(), StoreError> {
         for number in self.dirs.iter().filter(|number| Some(**number) != active) {
             let path = parent.join(number.to_string());
-            platform::fs::remove_dir_all(&path).map_err(StoreError::io("remove", &path))?;
+            streamkeeper_platform::fs::remove_dir_all(&path).map_err(StoreError::io("remove", &path))?;
         }
         for number in self.markers.iter().filter(|number| Some(**number) != active) {
             let path = parent.join(format!("{number}{ACTIVE_SUFFIX}"));
-            platform::fs::remove_file(&path).map_err(StoreError::io("remove", &path))?;
+            streamkeeper_platform::fs::remove_file(&path).map_err(StoreError::io("remove", &path))?;
         }
         Ok(())
     }
@@ -294,7 +292,7 @@ fn copy_dir(from: &Path, to: &Path) -> Result<(), StoreError> {
         if path.is_dir() {
             copy_dir(&path, &copied)?;
         } else if path.extension() != Some(OsStr::new(PARTIAL_SNAPSHOT)) {
-            platform::fs::copy(&path, &copied).map_err(|error| copy_error(&path, &copied, error))?;
+            streamkeeper_platform::fs::copy(&path, &copied).map_err(|error| copy_error(&path, &copied, error))?;
         }
     }
     Ok(())
@@ -315,7 +313,7 @@ pub(in crate::store) fn sync_all(dir: &Path) -> Result<(), StoreError> {
         if path.is_dir() {
             sync_all(&path)?;
         } else {
-            platform::fs::sync_file(&path).map_err(StoreError::io("sync", &path))?;
+            streamkeeper_platform::fs::sync_file(&path).map_err(StoreError::io("sync", &path))?;
         }
     }
     sync_dir(dir)

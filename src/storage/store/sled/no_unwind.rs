@@ -12,7 +12,7 @@ use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Once;
 
-use streamkeeper_base::line_queue::STDERR;
+use streamkeeper_platform::line_queue::STDERR;
 
 /// The message of sled's panic when it is out of memory.
 const OUT_OF_MEMORY: &str = "failed to allocate critical IO buffer";

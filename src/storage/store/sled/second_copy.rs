@@ -1,12 +1,10 @@
 //! The second copy of the KV store: one file with a snapshot of sled's entries, followed by the writes of each later
 //! checkpoint. It shares no file and no code with sled. `migrations/README.md` specifies the format.
 
+use bytes::{Buf, BufMut};
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
-
-use bytes::{Buf, BufMut};
-use streamkeeper_base::platform;
 use streamkeeper_base::types::Lsn;
 
 use super::copies::HEADROOM_BYTES;
@@ -97,7 +95,7 @@ impl SecondCopy {
     /// Durably adds the checkpoint that follows `end`.
     pub(super) fn append(&self, end: End, version: Version, writes: &Writes) -> Result<End, StoreError> {
         let append = || {
-            let mut file = platform::fs::open(File::options().write(true), &self.path())?;
+            let mut file = streamkeeper_platform::fs::open(File::options().write(true), &self.path())?;
             file.seek(SeekFrom::Start(end.position))?;
             let mut out = FrameWriter::new(file, End { version, ..end });
             for (key, value) in writes {
@@ -129,16 +127,16 @@ impl SecondCopy {
                 out.write(&key, Some(&value)).map_err(failed)?;
             }
             let end = out.finish().map_err(failed)?;
-            platform::fs::rename(&new_path, &self.path()).map_err(StoreError::io("rename", &new_path))?;
+            streamkeeper_platform::fs::rename(&new_path, &self.path()).map_err(StoreError::io("rename", &new_path))?;
             Ok(End { snapshot_bytes: end.position, ..end })
         };
-        let end = write().inspect_err(|_| drop(platform::fs::remove_file(&new_path)))?;
+        let end = write().inspect_err(|_| drop(streamkeeper_platform::fs::remove_file(&new_path)))?;
         self.sync().map(|()| end)
     }
 
     /// Makes the file and its name durable.
     pub(super) fn sync(&self) -> Result<(), StoreError> {
-        platform::fs::sync_file(&self.path()).map_err(StoreError::io("sync", &self.path()))?;
+        streamkeeper_platform::fs::sync_file(&self.path()).map_err(StoreError::io("sync", &self.path()))?;
         sync_dir(&self.dir)?;
         sync_dir(self.dir.parent().unwrap_or(Path::new(".")))
     }

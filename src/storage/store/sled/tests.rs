@@ -215,7 +215,7 @@ fn misread_copy_is_rejected() {
     SledStore::open_alone(&data).unwrap().checkpoint(Lsn(1), &[put("a", "1")]).unwrap();
     let mut store = SledStore::open_alone(&data).unwrap();
     assert_eq!(store.early_result, None, "a complete log is opened once");
-    let older = streamkeeper_base::platform::fs::read_locked(&store.copy.path().join("db")).unwrap();
+    let older = streamkeeper_platform::fs::read_locked(&store.copy.path().join("db")).unwrap();
     store.checkpoint(Lsn(2), &[put("a", "2")]).unwrap();
     drop(store);
 

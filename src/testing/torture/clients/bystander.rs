@@ -1,8 +1,8 @@
 //! A healthy client that must be served among bad neighbors. It also writes the backlog that the neighbors read.
 
-use streamkeeper_base::clock::Clock;
+use streamkeeper_batch::{BatchBuilder, NewRecord};
 use streamkeeper_client::Client;
-use streamkeeper_protocol::batch::{BatchBuilder, NewRecord};
+use streamkeeper_platform::clock::Clock;
 use streamkeeper_protocol::messages::ProduceRequest;
 
 use super::offsets::{Committer, Offsets};

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use streamkeeper_base::types::{CollectMap, ErrorCode, ProducerEpoch, ProducerId, TimestampMs};
+use streamkeeper_batch::{BatchBuilder, NewRecord};
 use streamkeeper_client::Client;
-use streamkeeper_protocol::batch::{BatchBuilder, NewRecord};
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::InitProducerIdRequest;
 

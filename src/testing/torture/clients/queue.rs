@@ -5,8 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use streamkeeper_base::types::{CollectMap, ErrorCode, TimestampMs, TopicId};
+use streamkeeper_batch::{BatchBuilder, NewRecord};
 use streamkeeper_client::Client;
-use streamkeeper_protocol::batch::{BatchBuilder, NewRecord};
 use streamkeeper_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use streamkeeper_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use streamkeeper_protocol::messages::share_fetch_request::{AcknowledgementBatch, FetchPartition, FetchTopic};

@@ -1,9 +1,9 @@
 //! Reads a partition as a consumer does.
 
 use streamkeeper_base::types::ErrorCode;
+use streamkeeper_batch::{BatchError, RecordIter, records, split};
 use streamkeeper_client::Client;
 use streamkeeper_client::records::BatchFilter;
-use streamkeeper_protocol::batch::{BatchError, RecordIter, records, split};
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use streamkeeper_protocol::messages::fetch_response::PartitionData;

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use streamkeeper_base::types::TimestampMs;
+use streamkeeper_batch::{BatchBuilder, NewRecord};
 use streamkeeper_client::Client;
-use streamkeeper_protocol::batch::{BatchBuilder, NewRecord};
 
 use super::acknowledged::Acknowledged;
 use super::reader::{Isolation, read};

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use streamkeeper_base::types::{CollectMap, TimestampMs};
+use streamkeeper_batch::{BatchBuilder, NewRecord};
 use streamkeeper_client::Client;
-use streamkeeper_protocol::batch::{BatchBuilder, NewRecord};
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::TxnOffsetCommitRequest;
 use streamkeeper_protocol::messages::txn_offset_commit_request::{

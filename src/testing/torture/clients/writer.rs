@@ -1,6 +1,6 @@
 //! Builds `Produce` requests for the partitions of one topic.
 
-use streamkeeper_protocol::batch::BatchBuilder;
+use streamkeeper_batch::BatchBuilder;
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::ProduceRequest;
 use streamkeeper_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};

@@ -5,7 +5,7 @@ use serde_json::json;
 use streamkeeper_base::types::{CollectMap, Offset, TimestampMs, TopicPartition};
 use streamkeeper_console::call::Call;
 use streamkeeper_http::responses::{HttpError, HttpResult, ok};
-use streamkeeper_storage::log::{PartitionLog, ReadError};
+use streamkeeper_log::{PartitionLog, ReadError};
 
 use crate::control::fixtures::groups::{self, commit_all};
 use crate::control::fixtures::{check_partition, find_topic};

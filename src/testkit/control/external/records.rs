@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use streamkeeper_base::config::NewTopic;
 use streamkeeper_base::types::TimestampMs;
+use streamkeeper_batch::Compression;
 use streamkeeper_client::Admin;
 use streamkeeper_client::admin::{Isolation, TopicDescription, TopicPartition};
 use streamkeeper_client::records::{
@@ -15,7 +16,6 @@ use streamkeeper_client::records::{
 use streamkeeper_console::call::Call;
 use streamkeeper_console::parameters::TOPIC;
 use streamkeeper_http::responses::{HttpError, HttpResult};
-use streamkeeper_protocol::batch::Compression;
 
 use super::{find_topic, usable};
 use crate::control::fixtures::produce::{choose_partition, content_bytes, rejection, requested_records};

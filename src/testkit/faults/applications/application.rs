@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use streamkeeper_base::types::printable::{abbreviated, printable, quoted};
-use streamkeeper_runtime::Handle;
+use streamkeeper_node::Handle;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
 

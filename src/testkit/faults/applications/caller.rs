@@ -9,9 +9,9 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use streamkeeper_broker::hook::CutOff;
+use streamkeeper_node::Handle;
+use streamkeeper_node::work::{Outcome, Work};
 use streamkeeper_protocol::{ApiKey, Request, Response};
-use streamkeeper_runtime::Handle;
-use streamkeeper_runtime::work::{Outcome, Work};
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::application::{Application, Ending, Progress};

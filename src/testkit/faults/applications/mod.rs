@@ -13,8 +13,8 @@ use std::task::{Context, Poll};
 
 use futures_util::task::AtomicWaker;
 use parking_lot::Mutex;
-use streamkeeper_base::platform::net::{self, ListenSocket};
-use streamkeeper_base::platform::system::has_descendant_at_port;
+use streamkeeper_platform::net::{self, ListenSocket};
+use streamkeeper_platform::system::has_descendant_at_port;
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use streamkeeper_base::types::TransactionalId;
-use streamkeeper_runtime::{Expiry, Handle};
+use streamkeeper_node::{Expiry, Handle};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use streamkeeper_base::types::printable::quoted;
 use streamkeeper_base::types::{ErrorCode, GroupId, MemberId, TransactionalId};
+use streamkeeper_node::Expiry;
 use streamkeeper_protocol::apis::Traffic;
 use streamkeeper_protocol::{ApiKey, Request};
-use streamkeeper_runtime::Expiry;
 
 use super::exposure::{ACKS_ALL, Exposure, Member};
 use super::options::ChaosKind;

@@ -5,8 +5,8 @@ use streamkeeper_base::types::ErrorCode::{
     NotCoordinator, NotEnoughReplicas, NotEnoughReplicasAfterAppend, NotLeaderOrFollower, RebalanceInProgress,
     RequestTimedOut,
 };
+use streamkeeper_batch::BatchHeader;
 use streamkeeper_protocol::apis::WorkloadRequest;
-use streamkeeper_protocol::batch::BatchHeader;
 use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
 use streamkeeper_protocol::messages::{FetchRequest, ProduceRequest};
 use streamkeeper_protocol::{ApiKey, Request};

@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
+use streamkeeper_node::work::{Outcome, Work};
 use streamkeeper_protocol::ApiKey;
-use streamkeeper_runtime::work::{Outcome, Work};
 use tokio::time::{Instant, sleep};
 
 use super::plan::PlannedFault;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use streamkeeper_base::types::printable::{pluralize, quoted};
 use streamkeeper_base::types::{MetadataImage, TopicId, TopicName, TopicPartition};
-use streamkeeper_runtime::Handle;
+use streamkeeper_node::Handle;
 
 use super::consumers::{ConsumerFinding, ConsumerFindingKind};
 use super::fault_log::FaultId;

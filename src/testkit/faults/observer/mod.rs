@@ -36,10 +36,10 @@ pub(super) use request::{Contents, Partitions};
 pub(crate) use request::{ObservedConnection, ObservedRequest};
 use streamkeeper_base::types::printable::quoted;
 use streamkeeper_base::types::{GroupId, Offset, TopicId, TopicName, TopicPartition};
-use streamkeeper_protocol::batch::BatchHeader;
+use streamkeeper_batch::BatchHeader;
+use streamkeeper_node::Handle;
 use streamkeeper_protocol::messages::DeleteTopicsRequest;
 use streamkeeper_protocol::{ApiKey, Request, topic_id};
-use streamkeeper_runtime::Handle;
 
 use super::applications::{Application, Ending};
 use super::chaos::ChaosEvent;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use streamkeeper_base::types::TopicId;
 use streamkeeper_base::types::printable::printable;
-use streamkeeper_runtime::Handle;
+use streamkeeper_node::Handle;
 
 use super::Observer;
 use super::fault_log::{FaultId, FaultKind, FaultLog, LOGGED_MAX, LoggedFault, Origin};

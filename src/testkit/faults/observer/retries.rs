@@ -9,7 +9,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use streamkeeper_base::types::{Offset, TimestampMs, TopicId, TopicPartition};
-use streamkeeper_runtime::Handle;
+use streamkeeper_node::Handle;
 
 use super::fault_log::FaultId;
 use super::ranges::OffsetSet;

@@ -3,10 +3,10 @@
 use std::ops::{ControlFlow, Range};
 
 use ring::digest::{Context, SHA256};
-use streamkeeper_base::memory::Budget;
 use streamkeeper_base::types::{Offset, TimestampMs};
-use streamkeeper_protocol::batch::{self, BatchHeader, FieldKind, RecordStream};
-use streamkeeper_storage::log::{PartitionLog, ReadLimit};
+use streamkeeper_batch::{BatchHeader, FieldKind, RecordStream};
+use streamkeeper_log::{PartitionLog, ReadLimit};
+use streamkeeper_platform::budget::Budget;
 
 use super::ranges::OffsetSet;
 
@@ -67,7 +67,7 @@ impl Scanner {
             }
             self.cost += read.bytes.len();
             let aborted = log.aborted_txns(next, read.next_offset);
-            for (header, bytes) in batch::split(&read.bytes).map_while(Result::ok) {
+            for (header, bytes) in streamkeeper_batch::split(&read.bytes).map_while(Result::ok) {
                 is_complete &= header.base_offset <= next && header.record_count > header.last_offset_delta;
                 next = header.next_offset();
                 if header.base_offset >= end {

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use streamkeeper_base::types::{CollectMap, Offset, ProducerId, TopicId, TopicPartition};
-use streamkeeper_protocol::batch::BatchHeader;
-use streamkeeper_runtime::Handle;
+use streamkeeper_batch::BatchHeader;
+use streamkeeper_node::Handle;
 
 use super::fault_log::FaultId;
 use super::units::Tick;

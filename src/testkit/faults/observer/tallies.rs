@@ -7,9 +7,9 @@ use std::ops::{ControlFlow, Range};
 
 use streamkeeper_base::types::topic_names::is_internal;
 use streamkeeper_base::types::{Offset, TopicId, TopicPartition};
+use streamkeeper_log::PartitionLog;
+use streamkeeper_node::Handle;
 use streamkeeper_protocol::messages::DeleteTopicsRequest;
-use streamkeeper_runtime::Handle;
-use streamkeeper_storage::log::PartitionLog;
 
 use super::consumers::Received;
 use super::retries::SendFindings;

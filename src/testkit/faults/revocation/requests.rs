@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use streamkeeper_base::types::{ErrorCode, GroupId, TopicPartition};
+use streamkeeper_node::work::{Outcome, Work};
 use streamkeeper_protocol::errors::top_level_error;
 use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
 use streamkeeper_protocol::messages::FetchResponse;
 use streamkeeper_protocol::{Request, Response};
-use streamkeeper_runtime::work::{Outcome, Work};
 use tokio::time::sleep;
 
 use super::member::Member;

@@ -63,15 +63,19 @@ fn has_known_leader(case: &Case<'_>) -> bool {
 }
 
 pub fn uniform_targets_differ(case: &Case<'_>) -> bool {
-    case.kafka.group.assignor == "uniform" && targets_differ_in_order(case)
+    case.kafka.group.assignor == "uniform" && targets_differ(case, Shape::eq)
 }
 
 pub fn sticky_targets_differ(case: &Case<'_>) -> bool {
-    case.kafka.group.assignor == "sticky" && targets_differ_in_order(case)
+    // Kafka sometimes saves a move by leaving two members two tasks apart.
+    let is_better_balanced =
+        |kafka: &Shape, ours: &Shape| kafka.partitions == ours.partitions && ours.is_balanced() && !kafka.is_balanced();
+    case.kafka.group.assignor == "sticky"
+        && targets_differ(case, |kafka, ours| kafka == ours || is_better_balanced(kafka, ours))
 }
 
-/// Whether the step computed different target assignments that have the same shape.
-fn targets_differ_in_order(case: &Case<'_>) -> bool {
+/// Whether the step computed different target assignments whose shapes satisfy `are_alike`.
+fn targets_differ(case: &Case<'_>, are_alike: impl Fn(&Shape, &Shape) -> bool) -> bool {
     let kafka = &case.kafka.group;
     let ours = &case.ours.group;
     let targets = |group: &Group| -> BTreeMap<Name, Partitions> {
@@ -81,7 +85,7 @@ fn targets_differ_in_order(case: &Case<'_>) -> bool {
         && (kafka.epoch, kafka.assignment_epoch) == (ours.epoch, ours.assignment_epoch)
         && kafka.members.keys().eq(ours.members.keys())
         && targets(kafka) != targets(ours)
-        && Shape::of(kafka, |member| &member.target) == Shape::of(ours, |member| &member.target)
+        && are_alike(&Shape::of(kafka, |member| &member.target), &Shape::of(ours, |member| &member.target))
 }
 
 /// What is left of an assignment when it does not matter which member has which partition.
@@ -102,6 +106,10 @@ impl Shape {
             assignments().map(|partitions| partitions.iter().filter(|it| !it.is_standby).count()).collect();
         loads.sort_unstable();
         Self { partitions, loads }
+    }
+
+    fn is_balanced(&self) -> bool {
+        self.loads.first().zip(self.loads.last()).is_none_or(|(least, most)| most - least <= 1)
     }
 }
 

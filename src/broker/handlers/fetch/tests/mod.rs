@@ -8,8 +8,8 @@ mod sessions;
 use std::time::Duration;
 
 use streamkeeper_base::types::Offset;
+use streamkeeper_batch::BatchHeader;
 use streamkeeper_protocol::Response;
-use streamkeeper_protocol::batch::BatchHeader;
 use streamkeeper_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 
 use super::*;
@@ -50,7 +50,7 @@ pub(super) fn errors_of(response: &FetchResponse) -> Vec<(i32, i16)> {
 pub(super) fn batches_of(data: &PartitionData) -> Vec<i64> {
     let bytes = data.records.as_deref().expect("records are never null");
     let mut offsets = Vec::new();
-    for (header, batch) in streamkeeper_protocol::batch::split(bytes).map_while(Result::ok) {
+    for (header, batch) in streamkeeper_batch::split(bytes).map_while(Result::ok) {
         header.check_crc(batch).unwrap();
         offsets.push(header.base_offset.0);
     }

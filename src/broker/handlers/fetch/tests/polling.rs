@@ -1,6 +1,6 @@
 //! The conditions that end a long poll. The clock advances only when a test advances it.
 
-use streamkeeper_runtime::work::Outcome;
+use streamkeeper_node::work::Outcome;
 
 use super::sessions::in_session;
 use super::*;
@@ -91,7 +91,7 @@ async fn fetch_below_min_bytes_returns_the_available_data_after_max_wait() {
     let fetch_task = begin(&fixture, 12, poll(&[(0, 0)], 100_000));
     settle().await;
     assert!(!fetch_task.is_finished());
-    assert_eq!(fixture.used(streamkeeper_base::memory::Purpose::Fetch), 0, "no memory is held while waiting");
+    assert_eq!(fixture.used(streamkeeper_platform::budget::Purpose::Fetch), 0, "no memory is held while waiting");
     fixture.clock.advance(Duration::from_secs(10));
     assert_eq!(read(&result(fetch_task).await), [(0, vec![0, 1, 3])]);
 }

@@ -199,7 +199,7 @@ async fn broker_fetch_max_bytes_also_limits_the_response() {
 #[tokio::test]
 async fn response_memory_is_bounded_and_released() {
     let (fixture, _) = fixture_with_orders(Setup::default());
-    let pool = fixture.pool(streamkeeper_base::memory::Purpose::Fetch);
+    let pool = fixture.pool(streamkeeper_platform::budget::Purpose::Fetch);
     let send = || outcome_of(start(&fixture.context(12), by_name("orders", &[(0, 0)])));
     let Outcome::LargeResponse(_, memory) = send().await else { panic!() };
     assert_eq!(pool.usage().used, memory.bytes(), "only the bytes read stay reserved");
@@ -223,7 +223,7 @@ async fn batches_larger_than_the_pool_are_fetched_one_at_a_time() {
         let mut fixture = Fixture::with(setup);
         let topic_id = fixture.topic("orders", 1, &[]);
         fixture.append_at(TopicPartition { topic_id, partition: 0 }, 0, &[&"x".repeat(2_000_000)]);
-        let pool = fixture.pool(streamkeeper_base::memory::Purpose::Fetch);
+        let pool = fixture.pool(streamkeeper_platform::budget::Purpose::Fetch);
         let send = || outcome_of(start(&fixture.context(12), by_name("orders", &[(0, 0)])));
         let Outcome::LargeResponse(_, first) = send().await else { panic!() };
         assert!(first.bytes() > 2_000_000 && pool.usage().used == first.bytes());

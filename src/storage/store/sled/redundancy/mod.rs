@@ -13,8 +13,6 @@ mod tests;
 use std::io::ErrorKind;
 use std::path::Path;
 
-use streamkeeper_base::platform;
-
 use super::copies::{WorkingCopy, has_unsynced_checkpoint};
 use super::second_copy::{End, SecondCopy};
 use super::{DataDir, KvStore, SledStore, StoreError, Writes, read_index};
@@ -145,7 +143,7 @@ impl SledStore {
             Err(error) => {
                 tracing::warn!(%error, "the KV store has no second copy until a later checkpoint can write it");
                 // The journal will no longer continue the old file, which only takes space.
-                let _ = platform::fs::remove_file(&second_copy.path());
+                let _ = streamkeeper_platform::fs::remove_file(&second_copy.path());
                 *end = None;
             }
         }
@@ -165,7 +163,7 @@ fn damage_of(error: &StoreError) -> Option<String> {
                 source.kind(),
                 ErrorKind::NotFound | ErrorKind::InvalidData | ErrorKind::InvalidInput | ErrorKind::UnexpectedEof
             );
-            (is_invalid || platform::fs::is_unreadable(source)).then(|| source.to_string())
+            (is_invalid || streamkeeper_platform::fs::is_unreadable(source)).then(|| source.to_string())
         }
         _ => None,
     }

@@ -2,9 +2,8 @@
 
 use std::ops::Range;
 use std::sync::Arc;
-
 use streamkeeper_base::types::{GroupId, Offset, TopicPartition};
-use streamkeeper_protocol::{ApiKey, Request, Response, batch};
+use streamkeeper_protocol::{ApiKey, Request, Response};
 use tokio::sync::Semaphore;
 
 use super::partitions::Partitions;
@@ -101,7 +100,7 @@ pub(super) fn has_assignment(response: &Response) -> bool {
 
 /// The offsets of the complete batches in a Fetch response. Returns `None` if there are none.
 pub(super) fn offsets_of(records: &[u8]) -> Option<Range<Offset>> {
-    let mut headers = batch::split(records).map_while(Result::ok).map(|(header, _)| header);
+    let mut headers = streamkeeper_batch::split(records).map_while(Result::ok).map(|(header, _)| header);
     let first = headers.next()?;
     let last = headers.last().unwrap_or(first);
     Some(first.base_offset..last.next_offset())

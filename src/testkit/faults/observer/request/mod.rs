@@ -10,12 +10,12 @@ use messages::RequestSummary;
 pub(in crate::faults) use partitions::Partitions;
 pub(in crate::faults) use produce::Contents;
 use streamkeeper_base::types::{GroupId, ProducerId, TopicPartition};
-use streamkeeper_protocol::batch::BatchHeader;
+use streamkeeper_batch::BatchHeader;
+use streamkeeper_node::Handle;
+use streamkeeper_node::work::{Outcome, Work};
 use streamkeeper_protocol::errors::top_level_error;
 use streamkeeper_protocol::messages::FetchResponse;
 use streamkeeper_protocol::{ApiKey, Request, Response, WireError};
-use streamkeeper_runtime::Handle;
-use streamkeeper_runtime::work::{Outcome, Work};
 
 use super::consumers::{Commit, FetchPoint};
 use super::fault_log::{FaultId, FaultKind};

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use streamkeeper_base::memory::in_place;
 use streamkeeper_base::types::{Offset, TopicId, TopicPartition};
-use streamkeeper_protocol::batch::BatchHeader;
+use streamkeeper_batch::BatchHeader;
+use streamkeeper_platform::budget::in_place;
 use streamkeeper_protocol::messages::ProduceRequest;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 

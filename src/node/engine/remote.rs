@@ -1,0 +1,107 @@
+//! The inputs that only the gateway's engine receives, and how they are processed.
+
+use std::collections::BTreeMap;
+
+use streamkeeper_base::types::{GroupId, Lsn, TopicId, TopicName};
+use streamkeeper_protocol::Response;
+use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
+use streamkeeper_runtime::engine::OutgoingReply;
+use streamkeeper_state::coordinator::remote::GatewayQuery;
+use streamkeeper_state::coordinator::streams::TopicOffsets;
+use streamkeeper_state::metadata::{self, TopicValue};
+use streamkeeper_state::{ReplyTo, RequestContext, coordinator};
+use streamkeeper_storage::journal::Entry;
+
+use super::{Engine, Step, catch_panic};
+use crate::{ClusterReply, Reply, persist};
+
+/// Topics with their id and partition count, or `None` for a topic that does not exist.
+pub type TopicChanges = Vec<(TopicName, Option<(TopicId, i32)>)>;
+
+/// The inputs that only the gateway's runtime receives.
+#[derive(Debug)]
+#[allow(clippy::large_enum_variant, reason = "inputs are moved one at a time and not stored")]
+pub enum Input {
+    /// Updates the topic metadata. The metadata comes from the other cluster and is not journaled.
+    Topics(TopicChanges),
+    /// A streams group heartbeat. The reply lists the internal topics to create. The caller must create them and report
+    /// the result.
+    Heartbeat(RequestContext<StreamsGroupHeartbeatRequest>, TopicOffsets),
+    /// Restarts the timeouts of a group's members. Needed while the cluster has no coordinator for the group, because
+    /// their heartbeats cannot arrive then.
+    ResetSessions(GroupId),
+    /// A read-only query about groups.
+    Query(ReplyTo, GatewayQuery),
+    /// Commits an empty journal entry and replies once it is durable. The reply proves that this runtime still owned
+    /// the journal when the input was submitted.
+    ConfirmOwnership(ReplyTo),
+}
+
+pub(super) fn step_remote(engine: &mut Engine, input: Input, step: &mut Step) {
+    match input {
+        Input::Topics(changes) => update_topics(engine, changes),
+        Input::Heartbeat(context, offsets) => {
+            engine.coordinator.soft.topic_offsets = offsets;
+            remote_heartbeat(engine, context, step);
+        }
+        Input::ResetSessions(group) => {
+            engine.coordinator.hard.reset_sessions(&mut engine.coordinator.soft, &engine.env, &group);
+        }
+        Input::Query(to, query) => remote_query(engine, to, &query, step),
+        Input::ConfirmOwnership(to) => {
+            engine.last_lsn = engine.last_lsn.next();
+            step.entry = Some(Entry { lsn: engine.last_lsn, items: Vec::new() });
+            step.replies.push(OutgoingReply { to, outcome: Ok(Reply::Done(true)), required_lsn: engine.last_lsn });
+        }
+    }
+}
+
+fn remote_query(engine: &mut Engine, to: ReplyTo, query: &GatewayQuery, step: &mut Step) {
+    let result = catch_panic(&mut engine.coordinator, &mut engine.env, None, Some(to), step, |machine, _, env| {
+        machine.query(env, query)
+    });
+    let Some((value, required_lsn)) = result else { return };
+    engine.finish(
+        Vec::new(),
+        required_lsn,
+        vec![(to, Box::new(value))],
+        |reply| Reply::Extension(ClusterReply::GatewayQuery(reply)),
+        step,
+    );
+}
+
+fn remote_heartbeat(engine: &mut Engine, context: RequestContext<StreamsGroupHeartbeatRequest>, step: &mut Step) {
+    let to = context.to;
+    engine.step_coordinator(coordinator::Input::StreamsGroupHeartbeat(context), Some(to), step);
+
+    // The topics live in the other cluster, so the caller creates them.
+    let mut to_create = Vec::new();
+    for next in std::mem::take(&mut step.next) {
+        match next {
+            crate::Input::Metadata(metadata::Input::CreateInternalTopics { topics, .. }) => {
+                to_create.extend(topics);
+            }
+            other => step.next.push(other),
+        }
+    }
+
+    let Some(outgoing) = step.replies.iter_mut().find(|outgoing| outgoing.to == to) else { return };
+    if let Ok(reply) = &mut outgoing.outcome
+        && let Reply::Response(Response::StreamsGroupHeartbeat(response)) = reply
+    {
+        *reply = Reply::Extension(ClusterReply::GatewayHeartbeat(std::mem::take(response), to_create));
+    }
+}
+
+pub(crate) fn update_topics(engine: &mut Engine, changes: TopicChanges) {
+    for (name, current) in changes {
+        let (topic_id, value) = if let Some((topic_id, partition_count)) = current {
+            (topic_id, Some(TopicValue { name, partition_count, configs: BTreeMap::new() }))
+        } else {
+            let Some(deleted) = engine.image().topic(&name) else { continue };
+            (deleted.id, None)
+        };
+        engine.load(Lsn(0), &persist::Record::Metadata(metadata::Record::Topic { topic_id, value }));
+    }
+    engine.refresh_env();
+}
