@@ -15,14 +15,15 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use streamkeeper_storage::disk::{Disk, Volume};
 use tokio::sync::watch;
 
-use crate::Extension;
 use crate::engine::Engine;
 use crate::metrics::Metrics;
+use crate::{Extension, Handle};
 
 /// The least default of `disk.free.min.bytes`, enough for two journal files and a checkpoint. On a small volume, that is
 /// a tenth of the volume.
@@ -33,6 +34,8 @@ const MIB: u64 = 1024 * 1024;
 const NEAR_FLOOR_BYTES: u64 = 1024 * MIB;
 /// Free space is polled again after this many bytes are written, or after an eighth of the floor if that is smaller.
 const POLL_AFTER_BYTES: u64 = MIB;
+/// Free space is polled at this interval as well as after writes, because other processes write to the disk too.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Describes a nearly full disk, whose free space has dropped below the floor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -329,6 +332,26 @@ impl DiskMonitor {
             }
             _ => {}
         }
+    }
+}
+
+/// Polls the disk periodically while the runtime runs. The interval is in real time, even if the runtime has a manual
+/// clock.
+pub(crate) async fn poll_periodically<X: Extension>(handle: Handle<X>, space: Arc<DiskMonitor>) {
+    let mut configs = Arc::default();
+    loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let image = handle.image();
+        let space = Arc::clone(&space);
+        // A hung disk must not block the async worker threads.
+        let polled = if Arc::ptr_eq(&configs, &image.broker_configs) {
+            tokio::task::spawn_blocking(move || space.poll())
+        } else {
+            configs = Arc::clone(&image.broker_configs);
+            let min_bytes = handle.config().with_dynamic(&configs).disk_free_min_bytes;
+            tokio::task::spawn_blocking(move || space.set_min(min_bytes))
+        };
+        let _ = polled.await;
     }
 }
 

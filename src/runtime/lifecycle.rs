@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
 
-use futures_util::future::join_all;
+use futures_util::future::{join_all, join3};
 use parking_lot::Mutex;
 use streamkeeper_base::types::Rng;
 use streamkeeper_platform::system::is_nfs;
@@ -21,7 +21,7 @@ use crate::holds::{self, Holds};
 use crate::kept_retention::keep_retention;
 use crate::parts::Parts;
 use crate::recovery::{self, Recovered, RecoverySource};
-use crate::{Extension, Failure, Handle, Loaded, OpenError, Options, Status, assignments, panics};
+use crate::{Extension, Failure, Handle, Loaded, OpenError, Options, Status, assignments, disk_space, panics};
 
 /// A started runtime: its tasks and threads, and a handle to them.
 pub struct Runtime<X: Extension> {
@@ -164,12 +164,13 @@ impl<X: Extension> LoadedRuntime<X> {
             status,
             dir: Arc::new(dir),
         };
+        let polling = disk_space::poll_periodically(handle.clone(), Arc::clone(&checkpointer.space));
         runtime.spawn_thread("committer", move || committer.run());
         runtime.spawn_thread("checkpointer", move || checkpointer.run());
-        let holds =
-            maintenance_stop.clone().run_until_cancelled_owned(holds::run(handle.clone(), Arc::clone(&runtime.holds)));
+        let holding = holds::run(handle.clone(), Arc::clone(&runtime.holds));
+        let assigning = assignments::run(handle, options.assignors, assignments, maintenance_stop.clone());
         runtime.spawn_maintenance(async move {
-            tokio::join!(assignments::run(handle, options.assignors, assignments, maintenance_stop), holds);
+            maintenance_stop.run_until_cancelled(join3(polling, holding, assigning)).await;
         });
         runtime
     }

@@ -1,6 +1,5 @@
-//! Background maintenance: runs the tasks for retention, log compaction, disk space monitoring, dead-letter topics,
-//! `__consumer_offsets`, failed deletions and unused read buffers. Also schedules the passes of retention and
-//! compaction.
+//! Background maintenance: runs the tasks for retention, log compaction, dead-letter topics, `__consumer_offsets`, failed
+//! deletions and unused read buffers. Also schedules the passes of retention and compaction.
 
 pub(super) mod compaction;
 pub(super) mod dead_letters;
@@ -25,8 +24,6 @@ use retention::RetentionTask;
 /// these limits, a task pauses for as long as its last pass took.
 const BACKOFF_MIN: Duration = Duration::from_millis(50);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
-/// Free space is polled at this interval as well as after writes, because other processes write to the disk too.
-const DISK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How often a waiting task looks for changed configs. A notification would wake it for every commit.
 const CONFIG_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A read buffer is freed after one to two such periods without use.
@@ -113,7 +110,6 @@ pub(super) async fn run(
         tokio::join!(
             retention.run(&handle, schedules.retention),
             run_compaction(&handle, schedules.compaction, cleaner, &space),
-            poll_disk_space(&handle, Arc::clone(&space)),
             dead_letters::run(&handle),
             offsets_topic::run(&handle, offsets_topic_readers),
             retry_busy_deletes(&handle),
@@ -122,26 +118,6 @@ pub(super) async fn run(
     };
     stop.run_until_cancelled(tasks).await;
     retention.finish().await;
-}
-
-/// Polls the disk periodically while the broker runs. The interval is in real time, even if the runtime has a manual
-/// clock.
-async fn poll_disk_space(handle: &Handle, space: Arc<DiskMonitor>) {
-    let mut configs = Arc::clone(&handle.image().broker_configs);
-    loop {
-        tokio::time::sleep(DISK_POLL_INTERVAL).await;
-        let image = handle.image();
-        let space = Arc::clone(&space);
-        // A hung disk must not block the async worker threads.
-        let polled = if Arc::ptr_eq(&configs, &image.broker_configs) {
-            tokio::task::spawn_blocking(move || space.poll())
-        } else {
-            configs = Arc::clone(&image.broker_configs);
-            let min_bytes = handle.config().with_dynamic(&configs).disk_free_min_bytes;
-            tokio::task::spawn_blocking(move || space.set_min(min_bytes))
-        };
-        let _ = polled.await;
-    }
 }
 
 /// Repeats the deletions that failed because a file was in use, because an idle broker has no checkpoint that would.

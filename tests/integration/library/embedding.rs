@@ -250,3 +250,26 @@ async fn topology_change_is_judged_by_the_offsets_of_the_host() {
         assert_eq!(error_after_renaming_a_store(changelog).await, ErrorCode::StreamsInvalidTopology);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn idle_coordinator_notices_that_the_disk_is_full_and_that_it_has_space_again() {
+    const BROKER: i8 = 4;
+    let host = Host::new().await;
+    for (min_bytes, is_full) in [("1000000000000000000", true), ("1", false)] {
+        let config = message!(AlterableConfig { name: "disk.free.min.bytes".into(), value: Some(min_bytes.into()) });
+        let resource = message!(AlterConfigsResource { resource_type: BROKER, configs: vec![config] });
+        let request = message!(IncrementalAlterConfigsRequest { resources: vec![resource] });
+        let altered = host.coordinator.incremental_alter_configs(request).await.expect("a response");
+        assert_eq!(altered.responses[0].error_code, 0, "{altered:?}");
+
+        let is_rejected = async || {
+            matches!(host.coordinator.ensure_topic("jobs", 2).await, Err(CoordinatorError::InsufficientSpace(_)))
+        };
+        let noticed = async {
+            while is_rejected().await != is_full {
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
+        };
+        tokio::time::timeout(Duration::from_mins(1), noticed).await.expect("the disk is polled");
+    }
+}
