@@ -1,4 +1,4 @@
-//! The runtime of a coordinator without a broker. The program that embeds it holds the records.
+//! The runtime of an embedded coordinator. The host application stores the records.
 
 use std::convert::Infallible;
 use std::fmt;
