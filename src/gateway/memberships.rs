@@ -16,8 +16,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use streamkeeper_base::types::{ErrorCode, GroupId};
 use streamkeeper_client::admin::{Admin, AdminError, CoordinatorRoute, StaticMembership, StaticMembershipOptions};
+use streamkeeper_node::Input;
 use streamkeeper_node::metrics::GatewayMetrics;
-use streamkeeper_node::{ClusterInput, Input, remote};
+use streamkeeper_state::coordinator;
 use streamkeeper_state::coordinator::remote::GroupStatus;
 use tokio::sync::{Mutex, RwLock, RwLockReadGuard};
 
@@ -242,9 +243,7 @@ impl Memberships {
                 }
             });
             if is_unreachable || error_code.is_some_and(is_coordinator_unavailable) {
-                self.coordinator
-                    .notify(Input::Extension(ClusterInput::Remote(remote::Input::ResetSessions(group))))
-                    .await;
+                self.coordinator.notify(Input::Coordinator(coordinator::Input::ResetSessions(group))).await;
             }
         }
     }

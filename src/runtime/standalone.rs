@@ -2,6 +2,7 @@
 
 use std::convert::Infallible;
 use std::fmt;
+use std::io::ErrorKind;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -33,8 +34,12 @@ impl Standalone {
     pub fn load(options: &Options, offsets: Option<HostOffsets>) -> Result<LoadedRuntime<Self>, OpenError> {
         let has_records = || OpenError::other(format!("{} {HAS_RECORDS}", options.data_dir.display()));
         let opened = OpenedRuntime::open(options, Arc::new(options.durability.disk()), |options, source, rng| {
-            if source.disk.list(&source.logs_dir).is_ok_and(|entries| entries.iter().any(|entry| entry.is_dir)) {
-                return Err(has_records());
+            match source.disk.list(&source.logs_dir) {
+                Ok(entries) if entries.iter().any(|entry| entry.is_dir) => return Err(has_records()),
+                Err(error) if error.kind() != ErrorKind::NotFound => {
+                    return Err(OpenError::other(format!("cannot list {}: {error}", source.logs_dir.display())));
+                }
+                _ => {}
             }
             let mut replayed = Replayed::<Self>::read(options, source, rng, Arc::new(NoBatches), &mut |_| {})?;
             if replayed.dirty.has_appends() {

@@ -8,9 +8,9 @@
 //! - **Hard state** is durable. Only [`StateMachine::replay`] changes it, and it does so identically for a newly
 //!   decided record and for one loaded after a restart.
 //! - **Soft state** (timers, parked requests, caches) lives only in memory and is rebuilt after a restart.
-//! - `decide` reads the hard state and returns a `Decision` with records, replies and effects. The runtime replays the
-//!   records, writes them to the journal (the write-ahead log) as one atomic entry, and sends the replies once
-//!   everything they depend on is durable.
+//! - `decide` reads the hard state and returns a `Decision` with records, replies and effects. The runtime lets the
+//!   state machine `accept` the records and replays them. It writes them to the journal (the write-ahead log) as one
+//!   atomic entry, and sends the replies once everything they depend on is durable.
 //! - State machines do not call each other. The engine in `runtime` turns the effects of one into inputs of another.
 //!
 //! # The state machines
@@ -53,6 +53,8 @@ use streamkeeper_base::types::{
 pub trait StateMachine: Default {
     /// A request, an expired timer, or the result of an effect.
     type Input;
+    /// What `decide` may read of the state that others own.
+    type View<'a>: Default;
     /// A change to one key of the hard state.
     type Record;
     /// The result sent to a caller.
@@ -62,11 +64,15 @@ pub trait StateMachine: Default {
     /// In-memory state that a crash may lose: timers, parked requests and caches. Hard state is never derived from it.
     type Soft;
     /// The part of the soft state that one input can touch, such as a group.
-    type Scope;
+    type Scope: Default;
 
     /// Computes the records, replies and effects for an input. The hard state is read-only here, so it stays intact
     /// after an error or a panic.
-    fn decide(&self, soft: &mut Self::Soft, env: &mut Env, input: Self::Input) -> Decision<Self>;
+    fn decide(&self, soft: &mut Self::Soft, env: &mut Env, view: Self::View<'_>, input: Self::Input) -> Decision<Self>;
+
+    /// Updates the soft state for records that are about to be replayed. The runtime skips this step if it drops the
+    /// decision because it is too large.
+    fn accept(&self, _soft: &mut Self::Soft, _env: &Env, _scope: &Self::Scope, _records: &[Self::Record]) {}
 
     /// Applies one record. Must accept any record, with keys in any order. A tombstone for an unknown key is a no-op.
     fn replay(&mut self, lsn: Lsn, record: &Self::Record);

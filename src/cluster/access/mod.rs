@@ -55,13 +55,14 @@ pub enum Input {
 
 impl StateMachine for AccessControl {
     type Input = Input;
+    type View<'a> = ();
     type Record = Record;
     type Reply = CheckedResponse;
     type Effect = std::convert::Infallible;
     type Soft = ();
     type Scope = ();
 
-    fn decide(&self, (): &mut (), env: &mut Env, input: Input) -> Decision<Self> {
+    fn decide(&self, (): &mut (), env: &mut Env, (): (), input: Input) -> Decision<Self> {
         let mut records = Vec::new();
         let (to, reply) = match input {
             Input::CreateAcls(context) => context.reply(self.create_acls(env, &context.request, &mut records)),

@@ -136,13 +136,14 @@ pub enum Reply {
 
 impl StateMachine for PartitionStates {
     type Input = Input;
+    type View<'a> = ();
     type Record = Record;
     type Reply = Reply;
     type Effect = std::convert::Infallible;
     type Soft = Soft;
     type Scope = Option<TopicPartition>;
 
-    fn decide(&self, soft: &mut Soft, env: &mut Env, input: Input) -> Decision<Self> {
+    fn decide(&self, soft: &mut Soft, env: &mut Env, (): (), input: Input) -> Decision<Self> {
         match input {
             Input::Append(append) => self.append(soft, env, append),
             Input::WriteMarker { to, partition, marker } => self.write_marker(env, to, partition, &marker),

@@ -122,13 +122,14 @@ pub type Reply = Result<Outcome, RegistryError>;
 
 impl StateMachine for SchemaRegistry {
     type Input = Input;
+    type View<'a> = ();
     type Record = Record;
     type Reply = Reply;
     type Effect = std::convert::Infallible;
     type Soft = ();
     type Scope = ();
 
-    fn decide(&self, (): &mut (), env: &mut Env, input: Input) -> Decision<Self> {
+    fn decide(&self, (): &mut (), env: &mut Env, (): (), input: Input) -> Decision<Self> {
         let bytes_max = usize::try_from(env.config.schema_registry_max_bytes).unwrap_or(usize::MAX);
         match input {
             Input::Change { to, change } => match self.image.decide(change, bytes_max) {

@@ -125,13 +125,14 @@ pub enum Reply {
 
 impl StateMachine for SharePartitions {
     type Input = Input;
+    type View<'a> = ();
     type Record = Record;
     type Reply = Reply;
     type Effect = std::convert::Infallible;
     type Soft = Soft;
     type Scope = Option<GroupId>;
 
-    fn decide(&self, soft: &mut Soft, env: &mut Env, input: Input) -> Decision<Self> {
+    fn decide(&self, soft: &mut Soft, env: &mut Env, (): (), input: Input) -> Decision<Self> {
         let mut decision = match input {
             Input::Begin { to, request } => self.begin(soft, env, to, request),
             Input::FindAvailable { to, session, logs, max_records, may_wait } => {

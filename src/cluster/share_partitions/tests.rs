@@ -65,7 +65,7 @@ impl Queue {
     }
 
     fn input(&mut self, input: Input) -> Option<Reply> {
-        let decision = self.hard.decide(&mut self.soft, &mut self.env, input);
+        let decision = self.hard.decide(&mut self.soft, &mut self.env, (), input);
         let reply = self.apply(decision);
         self.advance_ms(0);
         reply

@@ -41,8 +41,8 @@ pub(crate) fn transactional_append(
     step: &mut Step,
 ) {
     let partitions::Append { to, partition, .. } = append;
-    let verification = catch_panic(&mut engine.transactions, &mut engine.env, (), caller, step, |txn, soft, env| {
-        txn.verify_write(soft, env, txn_write, partition)
+    let verification = catch_panic(&mut engine.transactions, &mut engine.env, (), caller, step, |txn, _, env| {
+        txn.verify_write(env, txn_write, partition)
     });
     let Some(txn_result) = verification else { return };
     let txn_records = match txn_result {

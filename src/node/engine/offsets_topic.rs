@@ -178,7 +178,7 @@ fn append_page(engine: &mut Engine, page: Page, items: &mut Vec<Item>) {
             has_epoch_per_transaction: false,
         });
         let decision =
-            engine.extension.partitions.hard.decide(&mut engine.extension.partitions.soft, &mut engine.env, append);
+            engine.extension.partitions.hard.decide(&mut engine.extension.partitions.soft, &mut engine.env, (), append);
         replay_partitions(engine, decision.records, items);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use streamkeeper_base::types::{GroupId, Lsn, TopicId, TopicName};
+use streamkeeper_base::types::{Lsn, TopicId, TopicName};
 use streamkeeper_protocol::Response;
 use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
 use streamkeeper_runtime::engine::OutgoingReply;
@@ -12,7 +12,7 @@ use streamkeeper_state::metadata::{self, TopicValue};
 use streamkeeper_state::{ReplyTo, RequestContext, coordinator};
 use streamkeeper_storage::journal::Entry;
 
-use super::{Engine, Step, catch_panic};
+use super::{Engine, Step};
 use crate::{ClusterReply, Reply, persist};
 
 /// Topics with their id and partition count, or `None` for a topic that does not exist.
@@ -27,9 +27,6 @@ pub enum Input {
     /// A streams group heartbeat. The reply lists the internal topics to create. The caller must create them and report
     /// the result.
     Heartbeat(RequestContext<StreamsGroupHeartbeatRequest>, TopicOffsets),
-    /// Restarts the timeouts of a group's members. Needed while the cluster has no coordinator for the group, because
-    /// their heartbeats cannot arrive then.
-    ResetSessions(GroupId),
     /// A read-only query about groups.
     Query(ReplyTo, GatewayQuery),
     /// Commits an empty journal entry and replies once it is durable. The reply proves that this runtime still owned
@@ -40,13 +37,7 @@ pub enum Input {
 pub(super) fn step_remote(engine: &mut Engine, input: Input, step: &mut Step) {
     match input {
         Input::Topics(changes) => update_topics(engine, changes),
-        Input::Heartbeat(context, offsets) => {
-            engine.coordinator.soft.topic_offsets = offsets;
-            remote_heartbeat(engine, context, step);
-        }
-        Input::ResetSessions(group) => {
-            engine.coordinator.hard.reset_sessions(&mut engine.coordinator.soft, &engine.env, &group);
-        }
+        Input::Heartbeat(context, offsets) => remote_heartbeat(engine, context, &offsets, step),
         Input::Query(to, query) => remote_query(engine, to, &query, step),
         Input::ConfirmOwnership(to) => {
             engine.last_lsn = engine.last_lsn.next();
@@ -57,9 +48,7 @@ pub(super) fn step_remote(engine: &mut Engine, input: Input, step: &mut Step) {
 }
 
 fn remote_query(engine: &mut Engine, to: ReplyTo, query: &GatewayQuery, step: &mut Step) {
-    let result = catch_panic(&mut engine.coordinator, &mut engine.env, None, Some(to), step, |machine, _, env| {
-        machine.query(env, query)
-    });
+    let result = engine.query(to, step, |machine, _, env, _| machine.query(env, query));
     let Some((value, required_lsn)) = result else { return };
     engine.finish(
         Vec::new(),
@@ -70,9 +59,14 @@ fn remote_query(engine: &mut Engine, to: ReplyTo, query: &GatewayQuery, step: &m
     );
 }
 
-fn remote_heartbeat(engine: &mut Engine, context: RequestContext<StreamsGroupHeartbeatRequest>, step: &mut Step) {
+fn remote_heartbeat(
+    engine: &mut Engine,
+    context: RequestContext<StreamsGroupHeartbeatRequest>,
+    offsets: &TopicOffsets,
+    step: &mut Step,
+) {
     let to = context.to;
-    engine.step_coordinator(coordinator::Input::StreamsGroupHeartbeat(context), Some(to), step);
+    engine.step_coordinator(coordinator::Input::StreamsGroupHeartbeat(context), Some(offsets), Some(to), step);
 
     // The topics live in the other cluster, so the caller creates them.
     let mut to_create = Vec::new();

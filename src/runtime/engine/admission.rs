@@ -93,7 +93,7 @@ fn grows_data<X: Extension>(input: &Input<X>) -> bool {
                 ConsumerGroupHeartbeat JoinGroup SyncGroup Heartbeat LeaveGroup ShareGroupHeartbeat
                 DeleteShareGroupOffsets StreamsGroupHeartbeat StreamsGroupJoin StreamsGroupTopologyDescriptionUpdate
                 DraftStreamsGroupHeartbeat StreamsGroupInitialize OffsetFetch OffsetDelete Describe ListGroups
-                DeleteGroups Expired InternalTopicsCreated AssignmentComputed RegexScan TopicsDeleted JoinAbandoned
+                DeleteGroups Expired InternalTopicsCreated AssignmentComputed ResetSessions RegexScan TopicsDeleted JoinAbandoned
                 ConnectionClosed
             } => false,
         },

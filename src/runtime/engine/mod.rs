@@ -23,12 +23,12 @@ use streamkeeper_base::memory::{StateKind, StateShare};
 use streamkeeper_base::stored::Key;
 use streamkeeper_base::types::{ErrorCode, GroupId, IS_CHECKED_BUILD, Lsn, MetadataImage, TimestampMs, TopicId};
 use streamkeeper_platform::clock::Clock;
-use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
 use streamkeeper_state::coordinator::offsets::expiry::has_expired_offsets;
-use streamkeeper_state::coordinator::{self, Coordinator};
+use streamkeeper_state::coordinator::streams::TopicOffsets;
+use streamkeeper_state::coordinator::{self, Coordinator, Logs, Scope};
 use streamkeeper_state::metadata::{self, ClusterMetadata};
 use streamkeeper_state::transactions::{self, TransactionCoordinator};
-use streamkeeper_state::{Decision, Env, ReplyTo, StateMachine};
+use streamkeeper_state::{CheckedResponse, Decision, Env, ReplyTo, StateMachine};
 use streamkeeper_storage::journal::{Entry, Item};
 
 use super::disk_space::LowDiskSpace;
@@ -194,7 +194,7 @@ impl<X: Extension> Engine<X> {
         let input = if let Input::Requested(_, input) = input { *input } else { input };
         let _requester = step.events.enter_span();
         match input {
-            Input::Coordinator(input) => self.step_coordinator(input, caller, &mut step),
+            Input::Coordinator(input) => self.step_coordinator(input, None, caller, &mut step),
             Input::Metadata(input) => self.step_metadata(input, caller, &mut step),
             Input::Transactions(input) => self.step_transactions(input, caller, &mut step),
             Input::Extension(input) => X::step(self, input, caller, &mut step),
@@ -220,10 +220,8 @@ impl<X: Extension> Engine<X> {
 
         let lsn = self.last_lsn.next();
         let items = decision.records.iter().map(|record| persist::item(lsn, record));
-        let Some(items) = self.encode(items, rejection, step) else {
-            self.transactions.soft.cancel_timeouts(&decision.records);
-            return;
-        };
+        let Some(items) = self.encode(items, rejection, step) else { return };
+        self.transactions.hard.accept(&mut self.transactions.soft, &self.env, &(), &decision.records);
         if let Some(reason) = abort_reason {
             events::log_transactions(&mut step.events, &decision, reason);
         }
@@ -259,66 +257,55 @@ impl<X: Extension> Engine<X> {
         }
     }
 
-    pub fn step_coordinator(&mut self, input: coordinator::Input, caller: Option<ReplyTo>, step: &mut Step<X>) {
-        let MachineState { hard, soft } = &mut self.coordinator;
-        match unless_panicked(|| hard.try_fast_path(soft, &self.env, &input)) {
-            Some(Some(decision)) => {
-                step.is_inert = true;
-                self.finish(Vec::new(), decision.required_lsn, decision.replies, Reply::response, step);
-            }
-            Some(None) => self.decide_and_apply(input, caller, step),
-            None => recover_from_panic(&mut self.coordinator, &mut self.env, Coordinator::scope(&input), caller, step),
-        }
-    }
-
-    fn decide_and_apply(&mut self, input: coordinator::Input, caller: Option<ReplyTo>, step: &mut Step<X>) {
-        if let coordinator::Input::StreamsGroupHeartbeat(context) | coordinator::Input::StreamsGroupJoin(context) =
-            &input
-            && self.env.has_offsets
-            && self.read_log_offsets(&context.request, caller, step).is_none()
-        {
-            return;
-        }
-        let group = Coordinator::scope(&input);
+    /// `remote` has the offsets that the sender has read, if the logs are in another cluster.
+    pub fn step_coordinator(
+        &mut self,
+        input: coordinator::Input,
+        remote: Option<&TopicOffsets>,
+        caller: Option<ReplyTo>,
+        step: &mut Step<X>,
+    ) {
+        let scope = Coordinator::scope(&input);
         let origin = events::groups::Origin::of(&input);
         let changes_only_by_records = input.changes_only_by_records();
-        let meter = coordinator::Meter::of(&input);
         let warmups_before = self.coordinator.soft.meters().streams_warmups;
         let rejection = Rejection::of(caller, input.error_if_too_large());
-        let decision =
-            catch_panic(&mut self.coordinator, &mut self.env, group.clone(), caller, step, |machine, soft, env| {
-                machine.propose(soft, env, input)
-            });
-        if let Some(decision) = decision {
-            let Some(items) = self.encode(self.coordinator_items(&decision), rejection, step) else { return };
-            self.coordinator.hard.accept(&mut self.coordinator.soft, &self.env, meter, &decision.records);
+        let offsets_of = |env: &Env, partition| {
+            let log = self.extension.log_offsets(env, partition);
+            (log.start..self.extension.end_of_records(partition).unwrap_or(log.end), log.end)
+        };
+        let logs = remote.map_or(Logs::Local(&offsets_of), Logs::Remote);
+        let decide = |machine: &Coordinator, soft: &mut _, env: &mut _| machine.decide(soft, env, logs, input);
+        if let Some(decision) = catch_panic(&mut self.coordinator, &mut self.env, scope.clone(), caller, step, decide) {
             // A warm-up can catch up without changing the assignment.
             let has_warmed_up = self.coordinator.soft.meters().streams_warmups != warmups_before;
             step.is_inert = changes_only_by_records && decision.records.is_empty() && !has_warmed_up;
+            if step.is_inert && decision.effects.is_empty() {
+                return self.finish(Vec::new(), decision.required_lsn, decision.replies, self.group_reply(), step);
+            }
+
+            let Some(items) = self.encode(self.coordinator_items(&decision), rejection, step) else { return };
+            self.coordinator.hard.accept(&mut self.coordinator.soft, &self.env, &scope, &decision.records);
             if step.events.is_requested() {
                 let share_progress = |group: &GroupId| self.extension.share_progress(&self.env, group);
-                events::offsets::log_resets(
-                    &mut step.events,
-                    &self.coordinator.hard,
-                    &self.env.image,
-                    &decision,
-                    share_progress,
-                );
+                let groups = &self.coordinator.hard;
+                events::offsets::log_resets(&mut step.events, groups, &self.env.image, &decision, share_progress);
             }
             if origin.is_routine(&decision.records) {
                 self.apply_coordinator(decision, items, step);
             } else {
                 origin.log_deletions(&mut step.events, &decision.records);
-                self.apply_and_log_group_changes(decision, items, group.as_ref(), step);
+                self.apply_and_log_group_changes(decision, items, scope.group.as_ref(), step);
             }
         }
 
-        if step.is_inert {
-            return;
-        }
-        let Some(group) = group else { return };
+        let Some(group) = scope.group.filter(|_| !step.is_inert) else { return };
         let MachineState { hard, soft } = &mut self.coordinator;
         step.stabilized = hard.track_stability(soft, group, self.env.now);
+    }
+
+    fn group_reply(&self) -> fn(CheckedResponse) -> Reply<X> {
+        if self.is_successor { successor_reply } else { Reply::response }
     }
 
     /// Applies a coordinator decision, and logs the resulting changes to the type and the members of `group`.
@@ -340,28 +327,22 @@ impl<X: Extension> Engine<X> {
         changes.log(&mut step.events, &self.coordinator.hard, &self.coordinator.soft, group);
     }
 
-    /// Reads the offsets that the coordinator needs for a streams heartbeat. Returns `None` if that panics.
-    fn read_log_offsets(
+    /// Runs a query of the coordinator, which fails only its caller if it panics.
+    pub fn query<T>(
         &mut self,
-        request: &StreamsGroupHeartbeatRequest,
-        caller: Option<ReplyTo>,
+        to: ReplyTo,
         step: &mut Step<X>,
-    ) -> Option<()> {
-        catch_panic(&mut self.coordinator, &mut self.env, None, caller, step, |coordinator, soft, env| {
-            let log_of = |partition| self.extension.log_offsets(env, partition);
-            let records_and_end = |partition| {
-                let log = log_of(partition);
-                (log.start..self.extension.end_of_records(partition).unwrap_or(log.end), log.end)
-            };
-            coordinator.read_changelog_ends(soft, env, request, records_and_end);
-            soft.topic_offsets = coordinator.read_topic_offsets(env, request, log_of);
+        query: impl FnOnce(&Coordinator, &coordinator::Soft, &Env, &X) -> T,
+    ) -> Option<T> {
+        catch_panic(&mut self.coordinator, &mut self.env, Scope::default(), Some(to), step, |machine, soft, env| {
+            query(machine, soft, env, &self.extension)
         })
     }
 
     /// Collects statistics about groups of all types, including the progress of share groups.
     fn group_stats(&mut self, to: ReplyTo, after: Option<&GroupId>, step: &mut Step<X>) {
-        let page = catch_panic(&mut self.coordinator, &mut self.env, None, Some(to), step, |machine, soft, env| {
-            machine.stats(soft, env, after, &|group| self.extension.share_progress(env, group))
+        let page = self.query(to, step, |machine, soft, env, extension| {
+            machine.stats(soft, env, after, &|group| extension.share_progress(env, group))
         });
         let Some(mut page) = page else { return };
         if after.is_none() {
@@ -375,9 +356,9 @@ impl<X: Extension> Engine<X> {
     }
 
     fn explain(&mut self, to: ReplyTo, group: &GroupId, step: &mut Step<X>) {
-        let progress = self.extension.share_progress(&self.env, group);
-        let explain = |machine: &Coordinator, soft: &mut _, env: &mut _| machine.explain(soft, env, group, &progress);
-        let result = catch_panic(&mut self.coordinator, &mut self.env, None, Some(to), step, explain);
+        let result = self.query(to, step, |machine, soft, env, extension| {
+            machine.explain(soft, env, group, &extension.share_progress(env, group))
+        });
         let Some((explanation, mut required_lsn)) = result else { return };
         if explanation.as_ref().is_some_and(coordinator::GroupDescription::is_share_group) {
             required_lsn = self.last_lsn;
@@ -399,11 +380,10 @@ impl<X: Extension> Engine<X> {
         mut items: Vec<Item>,
         step: &mut Step<X>,
     ) {
-        let wrap = if self.is_successor { successor_reply } else { Reply::response };
         events::groups::log_lost_changelogs(&self.coordinator.hard, &decision.effects);
         self.replay_coordinator(&decision.records, &mut items);
         X::follow_groups(self, &decision, &mut items, step);
-        self.finish(items, decision.required_lsn, decision.replies, wrap, step);
+        self.finish(items, decision.required_lsn, decision.replies, self.group_reply(), step);
 
         for effect in decision.effects {
             match effect {
@@ -488,6 +468,7 @@ impl<X: Extension> Engine<X> {
     /// Replays transaction records at the next LSN and returns their items.
     pub fn replay_txn(&mut self, records: &[transactions::Record]) -> Vec<Item> {
         let lsn = self.last_lsn.next();
+        self.transactions.hard.accept(&mut self.transactions.soft, &self.env, &(), records);
         for record in records {
             self.transactions.hard.replay(lsn, record);
         }
@@ -556,7 +537,9 @@ pub fn decide<C: StateMachine, X: Extension>(
     step: &mut Step<X>,
 ) -> Option<Decision<C>> {
     let scope = C::scope(&input);
-    catch_panic(state, env, scope, caller, step, |machine, soft, env| machine.decide(soft, env, input))
+    catch_panic(state, env, scope, caller, step, |machine, soft, env| {
+        machine.decide(soft, env, C::View::default(), input)
+    })
 }
 
 /// Runs any closure on a state machine, with the same panic handling as [`decide`].
@@ -568,20 +551,15 @@ pub fn catch_panic<C: StateMachine, X: Extension, T>(
     step: &mut Step<X>,
     call: impl FnOnce(&C, &mut C::Soft, &mut Env) -> T,
 ) -> Option<T> {
-    let value = unless_panicked(|| call(&state.hard, &mut state.soft, env));
-    if value.is_none() {
-        recover_from_panic(state, env, scope, caller, step);
-    }
-    value
-}
-
-fn unless_panicked<T>(call: impl FnOnce() -> T) -> Option<T> {
-    match catch_unwind(AssertUnwindSafe(call)) {
+    match catch_unwind(AssertUnwindSafe(|| call(&state.hard, &mut state.soft, env))) {
         Ok(value) => Some(value),
         // Pass the panic on, so that tests see it. Recovery only fails the request, which a test could overlook, and
         // a timer has no request to fail.
         Err(panic) if IS_CHECKED_BUILD => resume_unwind(panic),
-        Err(_) => None,
+        Err(_) => {
+            recover_from_panic(state, env, scope, caller, step);
+            None
+        }
     }
 }
 

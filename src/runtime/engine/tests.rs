@@ -15,7 +15,14 @@ fn engine() -> Engine<Standalone> {
 fn checked_build_does_not_catch_a_panic_without_a_caller() {
     let mut engine = engine();
     let fail = |_: &Coordinator, _: &mut _, _: &mut _| panic!("a failed assertion");
-    catch_panic::<_, Standalone, ()>(&mut engine.coordinator, &mut engine.env, None, None, &mut Step::default(), fail);
+    catch_panic::<_, Standalone, ()>(
+        &mut engine.coordinator,
+        &mut engine.env,
+        Scope::default(),
+        None,
+        &mut Step::default(),
+        fail,
+    );
 }
 
 #[test]

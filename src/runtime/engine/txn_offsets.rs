@@ -4,6 +4,7 @@
 use streamkeeper_base::types::{ErrorCode, ProducerEpoch, ProducerId, TransactionalId};
 use streamkeeper_protocol::messages::TxnOffsetCommitRequest;
 use streamkeeper_state::coordinator::offsets::txn_commit;
+use streamkeeper_state::coordinator::{Coordinator, Scope};
 use streamkeeper_state::transactions::{self, IfNotAdded, TransactionCoordinator, TxnWrite};
 use streamkeeper_state::{Decision, ReplyTo, RequestContext, StateMachine, coordinator};
 use streamkeeper_storage::journal::Item;
@@ -25,12 +26,12 @@ impl<X: Extension> Engine<X> {
         caller: Option<ReplyTo>,
         step: &mut Step<X>,
     ) {
-        let verification = catch_panic(&mut self.transactions, &mut self.env, (), caller, step, |txn, soft, env| {
+        let verification = catch_panic(&mut self.transactions, &mut self.env, (), caller, step, |txn, _, env| {
             if !txn_commit::needs_txn_verification(env, &commit) {
                 return Ok(Vec::new());
             }
             let offsets_partition = transactions::offsets_partition(&commit.request.group_id);
-            txn.verify_write(soft, env, &txn_write_of(&commit), offsets_partition)
+            txn.verify_write(env, &txn_write_of(&commit), offsets_partition)
         });
         let Some(txn_result) = verification else { return };
         let (txn_records, txn_error) = match txn_result {
@@ -39,8 +40,10 @@ impl<X: Extension> Engine<X> {
         };
 
         let input = coordinator::Input::TxnOffsetCommit(commit, txn_error);
+        let scope = Coordinator::scope(&input);
         let decision = decide(&mut self.coordinator, &mut self.env, input, caller, step);
         let mut decision = decision.unwrap_or_else(Decision::empty);
+        self.coordinator.hard.accept(&mut self.coordinator.soft, &self.env, &scope, &decision.records);
         decision.required_lsn = decision.required_lsn.max(self.transactions.hard.lsn());
         let mut items = self.replay_txn(&txn_records);
         items.extend(self.coordinator_items(&decision));
@@ -60,7 +63,8 @@ impl<X: Extension> Engine<X> {
         let mut group_records = Vec::new();
         assert!(decision.effects.len() <= 1, "a decision ends at most one transaction");
         if let Some(ended_txn) = decision.effects.first() {
-            let offsets = catch_panic(&mut self.coordinator, &mut self.env, None, caller, step, |groups, _, env| {
+            let scope = Scope::default();
+            let offsets = catch_panic(&mut self.coordinator, &mut self.env, scope, caller, step, |groups, _, env| {
                 groups.end_transaction(&env.image, ended_txn.producer_id, ended_txn.is_commit)
             });
             let markers = offsets.as_ref().and_then(|_| X::write_markers(self, ended_txn, caller, &mut items, step));

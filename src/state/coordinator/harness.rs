@@ -13,7 +13,8 @@ use streamkeeper_base::types::{
 };
 use streamkeeper_protocol::Response;
 
-use super::{AssignmentTask, Computed, Coordinator, Effect, GroupKind, Input, Record, Soft, TimerKey};
+use super::streams::TopicOffsets;
+use super::{AssignmentTask, Computed, Coordinator, Effect, GroupKind, Input, Logs, Record, Soft, TimerKey};
 use crate::{Connection, Decision, Env, ReplyTo, RequestContext, StateMachine};
 
 /// A coordinator with its environment and store.
@@ -33,6 +34,8 @@ pub struct Harness {
     pub client_id: String,
     /// The connection to send requests on.
     pub connection: Option<Connection>,
+    /// The offsets that the next input sees.
+    pub topic_offsets: TopicOffsets,
     request_count: u64,
     topics_created: u32,
 }
@@ -70,6 +73,7 @@ impl Harness {
             effects: Vec::new(),
             client_id: "client".to_owned(),
             connection: None,
+            topic_offsets: TopicOffsets::default(),
             request_count: 0,
             topics_created: 0,
         }
@@ -77,7 +81,9 @@ impl Harness {
 
     /// Decides an input and replays its records.
     pub fn input(&mut self, input: Input) -> InputResult {
-        let decision = self.coordinator.decide(&mut self.soft, &mut self.env, input);
+        let (scope, offsets) = (Coordinator::scope(&input), std::mem::take(&mut self.topic_offsets));
+        let decision = self.coordinator.decide(&mut self.soft, &mut self.env, Logs::Remote(&offsets), input);
+        self.coordinator.accept(&mut self.soft, &self.env, &scope, &decision.records);
         let Decision { records, replies, effects, required_lsn } = decision;
         let consistent = self.coordinator.consistent_groups(&records);
         self.write_all(&records);

@@ -32,7 +32,7 @@ pub struct Meters {
 
 /// The counter that an input may increment.
 #[derive(Clone, Copy, Debug)]
-pub enum Meter {
+pub(super) enum Meter {
     ClassicRebalances,
     ConsumerRebalances,
     ShareRebalances,
@@ -45,7 +45,7 @@ pub enum Meter {
 impl Meter {
     /// The counter for this input, if any.
     #[allow(clippy::unnested_or_patterns, reason = "`any_of!` expands to an or-pattern")]
-    pub fn of(input: &Input) -> Option<Self> {
+    pub(super) fn of(input: &Input) -> Option<Self> {
         match input {
             Input::ConsumerGroupHeartbeat(context) => {
                 Self::ConsumerRebalances.unless_leaving(context.request.member_epoch)
@@ -69,7 +69,7 @@ impl Meter {
             | any_of! { Input:
                 JoinGroup Heartbeat LeaveGroup AlterShareGroupOffsets DeleteShareGroupOffsets
                 StreamsGroupTopologyDescriptionUpdate OffsetFetch Describe ListGroups DeleteGroups
-                InternalTopicsCreated RegexScan TopicsDeleted JoinAbandoned ConnectionClosed
+                InternalTopicsCreated ResetSessions RegexScan TopicsDeleted JoinAbandoned ConnectionClosed
             } => None,
         }
     }

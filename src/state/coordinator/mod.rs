@@ -57,13 +57,14 @@ pub use explain::{Details, GroupDescription};
 pub(crate) use group::{Group, GroupKind};
 pub use group::{GroupLabel, GroupType};
 pub use members::presence::ClosedConnection;
-pub use meters::{Meter, Meters};
+use meters::Meter;
+pub use meters::Meters;
 pub use offload::{AssignmentTask, Computed, TaskInput};
 pub use records::{OffsetCommitValue, Record, values};
 pub use share::ShareGroupState;
-pub use streams::StreamsGroupState;
 pub use streams::assignor::Assignors;
 pub(crate) use streams::assignor::Plan;
+pub use streams::{Logs, StreamsGroupState};
 
 use streamkeeper_base::types::{
     ErrorCode, GroupId, Lsn, MemberId, TimestampMs, TopicId, TopicName, TopicPartition, TransactionalId,
@@ -177,8 +178,6 @@ pub struct Soft {
     streams: BTreeMap<GroupId, streams::SoftGroup>,
     held_joins: streams::held_joins::HeldJoins,
     awaited_assignments: memory::AwaitedAssignments,
-    /// Belongs to the next input. The runtime sets it before each streams heartbeat.
-    pub topic_offsets: streams::TopicOffsets,
     consumers: BTreeMap<GroupId, consumer::SoftGroup>,
     slow_regexes: consumer::SlowRegexes,
     shares: BTreeMap<GroupId, share::SoftGroup>,
@@ -316,6 +315,9 @@ pub enum Input {
     DeleteGroups(RequestContext<DeleteGroupsRequest>),
     /// A timer has expired.
     Expired(TimerKey),
+    /// Restarts the timeouts of a streams group's members in full. A gateway needs this while its cluster has no
+    /// coordinator for the group, because their heartbeats cannot arrive then.
+    ResetSessions(GroupId),
     /// The result of [`Effect::CreateInternalTopics`].
     InternalTopicsCreated {
         /// The group that needs the topics.
@@ -348,6 +350,41 @@ impl Input {
         Self::Describe(R::wrap(context))
     }
 
+    /// The one group that the input concerns, if any.
+    fn group(&self) -> Option<GroupId> {
+        match self {
+            Self::ConsumerGroupHeartbeat(context) => Some(GroupId::from(&*context.request.group_id)),
+            Self::ShareGroupHeartbeat(context) => Some(GroupId::from(&*context.request.group_id)),
+            Self::JoinGroup(context) => Some(GroupId::from(&*context.request.group_id)),
+            Self::SyncGroup(context) => Some(GroupId::from(&*context.request.group_id)),
+            Self::Heartbeat(context) => Some(GroupId::from(&*context.request.group_id)),
+            Self::LeaveGroup(context) => Some(GroupId::from(&*context.request.group_id)),
+            Self::StreamsGroupHeartbeat(context) | Self::StreamsGroupJoin(context) => {
+                Some(GroupId::from(&*context.request.group_id))
+            }
+            Self::StreamsGroupTopologyDescriptionUpdate(context) => Some(GroupId::from(&*context.request.group_id)),
+            Self::DraftStreamsGroupHeartbeat(context) => Some(GroupId::from(&*context.request.group_id)),
+            Self::StreamsGroupInitialize(context) => Some(GroupId::from(&*context.request.group_id)),
+            Self::OffsetCommit(context) => Some(GroupId::from(&*context.request.group_id)),
+            Self::TxnOffsetCommit(context, _) => Some(GroupId::from(&*context.request.group_id)),
+            Self::OffsetDelete(context) => Some(GroupId::from(&*context.request.group_id)),
+            Self::Expired(key) => key.group().cloned(),
+            Self::InternalTopicsCreated { group, .. }
+            | Self::AssignmentComputed { group, .. }
+            | Self::ResetSessions(group) => Some(group.clone()),
+            Self::Describe(_)
+            | Self::AlterShareGroupOffsets(_)
+            | Self::DeleteShareGroupOffsets(_)
+            | Self::ListGroups(_)
+            | Self::DeleteGroups(_)
+            | Self::OffsetFetch(_)
+            | Self::JoinAbandoned(..)
+            | Self::ConnectionClosed(_)
+            | Self::RegexScan
+            | Self::TopicsDeleted { .. } => None,
+        }
+    }
+
     /// The error for a request whose decision is too large. It is `None` if the input may change soft state, which
     /// cannot be undone. Such an input is checked before it does.
     pub fn error_if_too_large(&self) -> Option<ErrorCode> {
@@ -372,6 +409,13 @@ impl Input {
                 | Self::ConnectionClosed(_)
         )
     }
+}
+
+/// The soft state that one input can touch.
+#[derive(Clone, Debug, Default)]
+pub struct Scope {
+    pub group: Option<GroupId>,
+    meter: Option<Meter>,
 }
 
 /// Work that the coordinator delegates to the runtime.
@@ -418,101 +462,19 @@ pub struct InternalTopic {
 
 impl StateMachine for Coordinator {
     type Input = Input;
+    type View<'a> = Logs<'a>;
     type Record = Record;
     type Reply = CheckedResponse;
     type Effect = Effect;
     type Soft = Soft;
-    type Scope = Option<GroupId>;
+    type Scope = Scope;
 
-    fn decide(&self, soft: &mut Soft, env: &mut Env, input: Input) -> Decision<Self> {
-        if let Some(decision) = self.try_fast_path(soft, env, &input) {
+    fn decide(&self, soft: &mut Soft, env: &mut Env, logs: Logs<'_>, input: Input) -> Decision<Self> {
+        if let Input::StreamsGroupHeartbeat(context) = &input
+            && let Some(decision) = streams::heartbeat::unchanged::try_decide(self, soft, env, context)
+        {
             return decision;
         }
-        let meter = Meter::of(&input);
-        let decision = self.propose(soft, env, input);
-        self.accept(soft, env, meter, &decision.records);
-        decision
-    }
-
-    fn replay(&mut self, lsn: Lsn, record: &Record) {
-        self.replay_all(lsn, std::slice::from_ref(record));
-    }
-
-    fn on_loaded(&self, env: &mut Env) -> Soft {
-        let mut soft = Soft::default();
-        offsets::expiry::schedule_sweep(&mut soft, env);
-        for (group_id, group) in &self.groups {
-            self.rebuild_soft_state(&mut soft, env, group_id, &group.kind);
-            self.track_stability(&mut soft, group_id.clone(), env.now);
-        }
-        soft
-    }
-
-    fn next_deadline(soft: &Soft) -> Option<TimestampMs> {
-        soft.timers.next_deadline()
-    }
-
-    fn pop_due(soft: &mut Soft, now: TimestampMs) -> Option<Input> {
-        soft.timers.pop_due(now).map(Input::Expired)
-    }
-
-    fn scope(input: &Input) -> Option<GroupId> {
-        match input {
-            Input::ConsumerGroupHeartbeat(context) => Some(GroupId::from(&*context.request.group_id)),
-            Input::ShareGroupHeartbeat(context) => Some(GroupId::from(&*context.request.group_id)),
-            Input::JoinGroup(context) => Some(GroupId::from(&*context.request.group_id)),
-            Input::SyncGroup(context) => Some(GroupId::from(&*context.request.group_id)),
-            Input::Heartbeat(context) => Some(GroupId::from(&*context.request.group_id)),
-            Input::LeaveGroup(context) => Some(GroupId::from(&*context.request.group_id)),
-            Input::StreamsGroupHeartbeat(context) | Input::StreamsGroupJoin(context) => {
-                Some(GroupId::from(&*context.request.group_id))
-            }
-            Input::StreamsGroupTopologyDescriptionUpdate(context) => Some(GroupId::from(&*context.request.group_id)),
-            Input::DraftStreamsGroupHeartbeat(context) => Some(GroupId::from(&*context.request.group_id)),
-            Input::StreamsGroupInitialize(context) => Some(GroupId::from(&*context.request.group_id)),
-            Input::OffsetCommit(context) => Some(GroupId::from(&*context.request.group_id)),
-            Input::TxnOffsetCommit(context, _) => Some(GroupId::from(&*context.request.group_id)),
-            Input::OffsetDelete(context) => Some(GroupId::from(&*context.request.group_id)),
-            Input::Expired(key) => key.group().cloned(),
-            Input::InternalTopicsCreated { group, .. } | Input::AssignmentComputed { group, .. } => Some(group.clone()),
-            Input::Describe(_)
-            | Input::AlterShareGroupOffsets(_)
-            | Input::DeleteShareGroupOffsets(_)
-            | Input::ListGroups(_)
-            | Input::DeleteGroups(_)
-            | Input::OffsetFetch(_)
-            | Input::JoinAbandoned(..)
-            | Input::ConnectionClosed(_)
-            | Input::RegexScan
-            | Input::TopicsDeleted { .. } => None,
-        }
-    }
-
-    fn reset(&self, soft: &mut Soft, env: &mut Env, scope: Option<GroupId>) -> Vec<ReplyTo> {
-        let Some(group_id) = scope else { return Vec::new() };
-        soft.timers.cancel_matching(|key| key.group() == Some(&group_id));
-        soft.presence.forget_group(&group_id);
-        soft.streams.remove(&group_id);
-        soft.consumers.remove(&group_id);
-        soft.shares.remove(&group_id);
-        let mut parked = classic::groups::unload(soft, &group_id);
-        parked.extend(soft.held_joins.remove_group(&group_id));
-        if let Some(group) = self.groups.get(&group_id) {
-            self.rebuild_soft_state(soft, env, &group_id, &group.kind);
-        }
-        parked
-    }
-}
-
-impl Coordinator {
-    /// Replaces `decide` for a heartbeat that only restarts a session timeout. The decision has no records or effects.
-    pub fn try_fast_path(&self, soft: &mut Soft, env: &Env, input: &Input) -> Option<Decision<Self>> {
-        let Input::StreamsGroupHeartbeat(context) = input else { return None };
-        streams::heartbeat::unchanged::try_decide(self, soft, env, context)
-    }
-
-    /// The first part of `decide`. The decision for an input with an [`Input::error_if_too_large`] may still be dropped.
-    pub fn propose(&self, soft: &mut Soft, env: &mut Env, input: Input) -> Decision<Self> {
         if let Some(rejection) =
             restore::reject_join(env, &input).or_else(|| capacity::reject_if_full(self, soft, env, &input))
         {
@@ -520,8 +482,8 @@ impl Coordinator {
         }
 
         let trigger = members::history::Trigger::of(&input, soft);
-        let noted_group = if input.adds_notes_without_records() { Self::scope(&input) } else { None };
-        let mut decision = self.dispatch(soft, env, input);
+        let noted_group = if input.adds_notes_without_records() { input.group() } else { None };
+        let mut decision = self.dispatch(soft, env, logs, input);
         if let Some(trigger) = trigger {
             consumer::history::record_decision(self, soft, env.now, trigger, &decision.records);
             streams::history::record_decision(self, soft, env.now, trigger, &decision.records);
@@ -538,9 +500,8 @@ impl Coordinator {
         decision
     }
 
-    /// The second part of `decide`: updates the soft state for records that are about to be replayed.
-    pub fn accept(&self, soft: &mut Soft, env: &Env, meter: Option<Meter>, records: &[Record]) {
-        if let Some(meter) = meter {
+    fn accept(&self, soft: &mut Soft, env: &Env, scope: &Scope, records: &[Record]) {
+        if let Some(meter) = scope.meter {
             soft.meters.count(meter, records);
         }
         for record in records {
@@ -570,11 +531,54 @@ impl Coordinator {
             }
         }
         // The retention scan itself deletes the groups that it drains, so those groups need no tracking.
-        if !matches!(meter, Some(Meter::OffsetExpirations)) {
+        if !matches!(scope.meter, Some(Meter::OffsetExpirations)) {
             soft.drained_groups.observe(self, env, records);
         }
     }
 
+    fn replay(&mut self, lsn: Lsn, record: &Record) {
+        self.replay_all(lsn, std::slice::from_ref(record));
+    }
+
+    fn on_loaded(&self, env: &mut Env) -> Soft {
+        let mut soft = Soft::default();
+        offsets::expiry::schedule_sweep(&mut soft, env);
+        for (group_id, group) in &self.groups {
+            self.rebuild_soft_state(&mut soft, env, group_id, &group.kind);
+            self.track_stability(&mut soft, group_id.clone(), env.now);
+        }
+        soft
+    }
+
+    fn next_deadline(soft: &Soft) -> Option<TimestampMs> {
+        soft.timers.next_deadline()
+    }
+
+    fn pop_due(soft: &mut Soft, now: TimestampMs) -> Option<Input> {
+        soft.timers.pop_due(now).map(Input::Expired)
+    }
+
+    fn scope(input: &Input) -> Scope {
+        Scope { group: input.group(), meter: Meter::of(input) }
+    }
+
+    fn reset(&self, soft: &mut Soft, env: &mut Env, scope: Scope) -> Vec<ReplyTo> {
+        let Some(group_id) = scope.group else { return Vec::new() };
+        soft.timers.cancel_matching(|key| key.group() == Some(&group_id));
+        soft.presence.forget_group(&group_id);
+        soft.streams.remove(&group_id);
+        soft.consumers.remove(&group_id);
+        soft.shares.remove(&group_id);
+        let mut parked = classic::groups::unload(soft, &group_id);
+        parked.extend(soft.held_joins.remove_group(&group_id));
+        if let Some(group) = self.groups.get(&group_id) {
+            self.rebuild_soft_state(soft, env, &group_id, &group.kind);
+        }
+        parked
+    }
+}
+
+impl Coordinator {
     /// Replays records of one LSN, in order.
     pub fn replay_all(&mut self, lsn: Lsn, mut records: &[Record]) {
         while let Some((record, rest)) = records.split_first() {
@@ -621,7 +625,7 @@ impl Coordinator {
         count
     }
 
-    fn dispatch(&self, soft: &mut Soft, env: &mut Env, input: Input) -> Decision<Self> {
+    fn dispatch(&self, soft: &mut Soft, env: &mut Env, logs: Logs<'_>, input: Input) -> Decision<Self> {
         match input {
             Input::ConsumerGroupHeartbeat(context) => convert::consumer_heartbeat(self, soft, env, &context),
             Input::JoinGroup(context) => convert::join_group(self, soft, env, &context),
@@ -639,8 +643,8 @@ impl Coordinator {
             Input::ShareGroupHeartbeat(context) => share::heartbeat::decide(self, soft, env, &context),
             Input::AlterShareGroupOffsets(context) => share::offsets::alter(self, soft, env, &context),
             Input::DeleteShareGroupOffsets(context) => share::offsets::delete(self, soft, env, &context),
-            Input::StreamsGroupHeartbeat(context) => streams::heartbeat::decide(self, soft, env, &context),
-            Input::StreamsGroupJoin(context) => streams::held_joins::join(self, soft, env, &context),
+            Input::StreamsGroupHeartbeat(context) => streams::heartbeat::decide(self, soft, env, logs, &context),
+            Input::StreamsGroupJoin(context) => streams::held_joins::join(self, soft, env, logs, &context),
             Input::StreamsGroupTopologyDescriptionUpdate(context) => {
                 streams::topology_description::update(self, soft, env, &context)
             }
@@ -650,6 +654,7 @@ impl Coordinator {
             Input::ListGroups(context) => list::decide(self, soft, env, &context),
             Input::DeleteGroups(context) => delete::decide(self, soft, &context),
             Input::Expired(key) => self.on_timer(soft, env, &key),
+            Input::ResetSessions(group) => self.reset_sessions(soft, env, &group),
             Input::InternalTopicsCreated { group, outcome } => {
                 streams::internal_topics::on_created(soft, env, &group, outcome);
                 Decision::empty()

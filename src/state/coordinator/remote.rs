@@ -10,7 +10,7 @@ use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
 use super::members::offset_rules::Committer;
 use super::streams::{required_topics, timers};
 use super::{Coordinator, Soft};
-use crate::Env;
+use crate::{Decision, Env};
 
 /// A query from the gateway.
 #[derive(Debug)]
@@ -111,11 +111,12 @@ impl Coordinator {
     }
 
     /// Restarts the timeouts of a streams group's members in full, as a load does.
-    pub fn reset_sessions(&self, soft: &mut Soft, env: &Env, id: &GroupId) {
+    pub(super) fn reset_sessions(&self, soft: &mut Soft, env: &Env, id: &GroupId) -> Decision<Self> {
         if let Some(group) = self.streams_group(id) {
             timers::arm_all(soft, env, id, group);
             soft.loaded_at = Some(env.now);
         }
+        Decision::empty()
     }
 
     fn group_status(&self, id: &str) -> GroupStatus {

@@ -303,13 +303,13 @@ fn reset_after_a_panic_rebuilds_only_the_affected_group() {
     heartbeat(&mut harness, 1, "other", 0);
     harness.advance_ms(10_000);
     let request = message!(StreamsGroupHeartbeatRequest { group_id: "streams".into() });
-    let mut scope = None;
+    let mut scope = super::Scope::default();
     harness.call(1, request, |context| {
         let input = Input::StreamsGroupHeartbeat(context);
         scope = Coordinator::scope(&input);
         input
     });
-    assert_eq!(scope, Some(GroupId::from("streams")));
+    assert_eq!(scope.group, Some(GroupId::from("streams")));
     let parked = harness.coordinator.reset(&mut harness.soft, &mut harness.env, scope);
     assert!(parked.is_empty());
     // The session of `streams` restarts with the full 45 s, while `other` keeps its remaining time.

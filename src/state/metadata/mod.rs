@@ -118,13 +118,14 @@ pub enum Effect {
 
 impl StateMachine for ClusterMetadata {
     type Input = Input;
+    type View<'a> = ();
     type Record = Record;
     type Reply = CheckedResponse;
     type Effect = Effect;
     type Soft = ();
     type Scope = ();
 
-    fn decide(&self, (): &mut (), env: &mut Env, input: Input) -> Decision<Self> {
+    fn decide(&self, (): &mut (), env: &mut Env, (): (), input: Input) -> Decision<Self> {
         let decision = match input {
             Input::CreateTopics(context) => self.create_topics(env, &context),
             Input::DeleteTopics(context) => self.delete_topics(env, &context),

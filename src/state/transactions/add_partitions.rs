@@ -22,7 +22,7 @@ use streamkeeper_protocol::messages::{
 };
 
 use super::records::{Producer, Record, State, TransactionalIdValue};
-use super::{PARTITION_BYTES, Soft, TimerKey, TransactionCoordinator};
+use super::{PARTITION_BYTES, TransactionCoordinator};
 use crate::{Decision, Env, RequestContext};
 
 /// The placeholder id of `__consumer_offsets`.
@@ -65,7 +65,6 @@ impl TransactionCoordinator {
     /// partition, if it is not in the transaction yet.
     pub fn verify_write(
         &self,
-        soft: &mut Soft,
         env: &Env,
         write: &TxnWrite,
         partition: TopicPartition,
@@ -81,7 +80,7 @@ impl TransactionCoordinator {
         match write.if_not_added {
             IfNotAdded::Add => {
                 self.check_room(env, txn, 1)?;
-                Ok(self.partition_records(soft, env, &write.transactional_id, txn, [partition]))
+                Ok(self.partition_records(env, &write.transactional_id, txn, [partition]))
             }
             IfNotAdded::Reject(error) => Err(error),
         }
@@ -89,7 +88,6 @@ impl TransactionCoordinator {
 
     pub(super) fn add_partitions(
         &self,
-        soft: &mut Soft,
         env: &Env,
         context: &RequestContext<AddPartitionsToTxnRequest>,
     ) -> Decision<Self> {
@@ -98,7 +96,7 @@ impl TransactionCoordinator {
         let mut response = AddPartitionsToTxnResponse::default();
         if context.version >= FIRST_BATCHED_VERSION {
             for transaction in &request.transactions {
-                let topics = self.add_to_transaction(soft, env, transaction, ErrorCode::ProducerFenced, &mut records);
+                let topics = self.add_to_transaction(env, transaction, ErrorCode::ProducerFenced, &mut records);
                 response.results_by_transaction.push(message!(AddPartitionsToTxnResult {
                     transactional_id: transaction.transactional_id.clone(),
                     topic_results: topics,
@@ -113,7 +111,7 @@ impl TransactionCoordinator {
             });
             let fenced_code = fenced_error(context.version);
             response.results_by_topic_v3_and_below =
-                self.add_to_transaction(soft, env, &transaction, fenced_code, &mut records);
+                self.add_to_transaction(env, &transaction, fenced_code, &mut records);
         }
         Decision { records, ..Decision::respond(context, response, self.lsn.max(env.image.lsn)) }
     }
@@ -121,7 +119,6 @@ impl TransactionCoordinator {
     /// Adds partitions to one transaction, atomically.
     fn add_to_transaction(
         &self,
-        soft: &mut Soft,
         env: &Env,
         request: &AddPartitionsToTxnTransaction,
         fenced_code: ErrorCode,
@@ -166,16 +163,11 @@ impl TransactionCoordinator {
         if let Err(error) = self.check_room(env, txn, partitions.len()) {
             return topic_results(&request.topics, |_, _| error);
         }
-        records.extend(self.partition_records(soft, env, &id, txn, partitions));
+        records.extend(self.partition_records(env, &id, txn, partitions));
         topic_results(&request.topics, |_, _| ErrorCode::None)
     }
 
-    pub(super) fn add_offsets(
-        &self,
-        soft: &mut Soft,
-        env: &Env,
-        context: &RequestContext<AddOffsetsToTxnRequest>,
-    ) -> Decision<Self> {
+    pub(super) fn add_offsets(&self, env: &Env, context: &RequestContext<AddOffsetsToTxnRequest>) -> Decision<Self> {
         let request = &context.request;
         let id = TransactionalId::from(&*request.transactional_id);
         let producer = Producer { id: ProducerId(request.producer_id), epoch: ProducerEpoch(request.producer_epoch) };
@@ -191,7 +183,7 @@ impl TransactionCoordinator {
             Err(error) => return respond(error),
         };
 
-        let records = self.partition_records(soft, env, &id, txn, [offsets_partition(&request.group_id)]);
+        let records = self.partition_records(env, &id, txn, [offsets_partition(&request.group_id)]);
         Decision { records, ..respond(ErrorCode::None) }
     }
 
@@ -232,7 +224,6 @@ impl TransactionCoordinator {
     /// Returns the records that add partitions to the producer's transaction, starting a transaction if none is open.
     fn partition_records(
         &self,
-        soft: &mut Soft,
         env: &Env,
         id: &TransactionalId,
         txn: &TransactionalIdValue,
@@ -241,7 +232,6 @@ impl TransactionCoordinator {
         let producer_id = txn.producer.id;
         let mut records = Vec::new();
         if txn.state != State::Ongoing {
-            soft.timers.set(TimerKey::TransactionTimeout(id.clone()), env.now.plus_ms(i64::from(txn.timeout_ms)));
             let value =
                 TransactionalIdValue { state: State::Ongoing, started: env.wall(), updated: env.wall(), ..*txn };
             records.push(Record::TransactionalId { id: id.clone(), value: Some(value) });

@@ -101,15 +101,6 @@ impl Soft {
         was_armed.then_some(Input::Expired(key))
     }
 
-    /// Cancels the timeouts of the transactions that `records` would have started, because their decision is rejected.
-    pub fn cancel_timeouts(&mut self, records: &[Record]) {
-        for record in records {
-            if let Record::TransactionalId { id, .. } = record {
-                self.timers.cancel(&TimerKey::TransactionTimeout(id.clone()));
-            }
-        }
-    }
-
     /// The id that the next new producer gets. Ids never decrease.
     pub fn next_producer_id(&self) -> ProducerId {
         self.next_producer_id
@@ -154,6 +145,7 @@ impl TransactionCoordinator {
 
 impl StateMachine for TransactionCoordinator {
     type Input = Input;
+    type View<'a> = ();
     type Record = Record;
     type Reply = CheckedResponse;
     /// A transaction that this decision ends. The runtime adds its markers and offsets to the same journal entry.
@@ -161,11 +153,11 @@ impl StateMachine for TransactionCoordinator {
     type Soft = Soft;
     type Scope = ();
 
-    fn decide(&self, soft: &mut Soft, env: &mut Env, input: Input) -> Decision<Self> {
+    fn decide(&self, soft: &mut Soft, env: &mut Env, (): (), input: Input) -> Decision<Self> {
         let decision = match input {
             Input::InitProducerId(context) => self.init_producer_id(soft, env, &context),
-            Input::AddPartitionsToTxn(context) => self.add_partitions(soft, env, &context),
-            Input::AddOffsetsToTxn(context) => self.add_offsets(soft, env, &context),
+            Input::AddPartitionsToTxn(context) => self.add_partitions(env, &context),
+            Input::AddOffsetsToTxn(context) => self.add_offsets(env, &context),
             Input::EndTxn(context) => self.end_txn(soft, env, &context),
             Input::DescribeTransactions(context) => self.describe(env, &context),
             Input::ListTransactions(context) => self.list(env, &context),
@@ -180,6 +172,10 @@ impl StateMachine for TransactionCoordinator {
         };
         self.assert_valid_changes(&decision);
         decision
+    }
+
+    fn accept(&self, soft: &mut Soft, env: &Env, (): &(), records: &[Record]) {
+        self.arm_started(soft, env, records);
     }
 
     fn replay(&mut self, lsn: Lsn, record: &Record) {

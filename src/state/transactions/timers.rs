@@ -31,6 +31,18 @@ impl TransactionCoordinator {
         arm_expiration(soft, env);
     }
 
+    /// Arms the timeouts of the transactions that `records` start.
+    pub(super) fn arm_started(&self, soft: &mut Soft, env: &Env, records: &[Record]) {
+        for record in records {
+            if let Record::TransactionalId { id, value: Some(txn) } = record
+                && txn.state == State::Ongoing
+                && self.transactions.get(id).is_none_or(|stored| stored.state != State::Ongoing)
+            {
+                soft.timers.set(TimerKey::TransactionTimeout(id.clone()), env.now.plus_ms(i64::from(txn.timeout_ms)));
+            }
+        }
+    }
+
     /// Removes transactional ids that have been unused for `transactional.id.expiration.ms`, in bounded steps.
     pub(super) fn expire_ids(&self, soft: &mut Soft, env: &Env) -> Decision<Self> {
         // Schedule the next scan. If this scan needs another step, the timer is set again below, to an earlier time.

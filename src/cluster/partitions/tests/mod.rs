@@ -54,7 +54,7 @@ impl Fixture {
     }
 
     pub(super) fn decide(&mut self, input: Input) -> Decision<PartitionStates> {
-        let decision = self.states.decide(&mut self.soft, &mut self.env, input);
+        let decision = self.states.decide(&mut self.soft, &mut self.env, (), input);
         if !decision.records.is_empty() {
             self.lsn = self.lsn.next();
         }

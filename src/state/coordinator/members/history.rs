@@ -138,7 +138,7 @@ impl Trigger {
             | any_of! { Input:
                 JoinGroup SyncGroup Heartbeat LeaveGroup ShareGroupHeartbeat AlterShareGroupOffsets
                 DeleteShareGroupOffsets StreamsGroupTopologyDescriptionUpdate OffsetCommit TxnOffsetCommit OffsetFetch
-                OffsetDelete Describe ListGroups DeleteGroups InternalTopicsCreated RegexScan TopicsDeleted
+                OffsetDelete Describe ListGroups DeleteGroups InternalTopicsCreated ResetSessions RegexScan TopicsDeleted
                 JoinAbandoned ConnectionClosed
             } => None,
         }

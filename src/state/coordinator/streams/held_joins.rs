@@ -19,7 +19,7 @@ use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 
 use super::wire::NO_ENDPOINT_EPOCH;
-use super::{config, timers};
+use super::{Logs, config, timers};
 use crate::coordinator::members::validation::NO_REBALANCE_TIMEOUT;
 use crate::coordinator::{Coordinator, Soft, TimerKey};
 use crate::{Decision, Env, RequestContext};
@@ -34,15 +34,17 @@ pub(in crate::coordinator) fn join(
     coordinator: &Coordinator,
     soft: &mut Soft,
     env: &Env,
+    logs: Logs<'_>,
     context: &RequestContext<StreamsGroupHeartbeatRequest>,
 ) -> Decision<Coordinator> {
     let group_id = GroupId::from(&*context.request.group_id);
     let delay_ms = timers::initial_delay_ms(coordinator, env, &group_id, &config::group_config(env, &group_id));
     if !(1..=HOLD_MS_MAX).contains(&i64::from(delay_ms)) {
-        return heartbeat::decide(coordinator, soft, env, context);
+        return heartbeat::decide(coordinator, soft, env, logs, context);
     }
+    let offsets = logs.read(coordinator, soft, env, &context.request);
     let member_id = MemberId::from(&*context.request.member_id);
-    let (response, mut decision) = match heartbeat::handle(coordinator, soft, env, context, Origin::Member) {
+    let (response, mut decision) = match heartbeat::handle(coordinator, soft, env, context, Origin::Member(&offsets)) {
         Ok(accepted) => accepted,
         Err(error) => return heartbeat::reject(coordinator, soft, env, context, error),
     };

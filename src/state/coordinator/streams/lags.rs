@@ -34,11 +34,11 @@ impl SmallState {
 }
 
 impl Coordinator {
-    /// Stores the end offsets of the standby and warm-up tasks of the heartbeat's sender. A runtime that has the logs calls
-    /// this before it passes the heartbeat on. It needs no soft state, so it covers the first heartbeat after a restart.
+    /// Stores the end offsets of the standby and warm-up tasks of the heartbeat's sender. It needs no soft state, so
+    /// it covers the first heartbeat after a restart.
     ///
     /// `offsets_of` returns the range of a partition's records, and its log end offset.
-    pub fn read_changelog_ends(
+    pub(super) fn read_changelog_ends(
         &self,
         soft: &mut Soft,
         env: &Env,

@@ -21,6 +21,7 @@ pub(crate) mod history;
 pub(super) mod internal_topics;
 mod invariants;
 mod lags;
+mod logs;
 mod member;
 mod membership;
 pub mod moves;
@@ -49,6 +50,7 @@ pub mod test_support;
 pub(crate) mod tests;
 
 pub use group::StreamsGroup;
+pub use logs::Logs;
 pub(crate) use soft::SoftGroup;
 pub(super) use soft::account_task_offsets;
 pub use state::StreamsGroupState;

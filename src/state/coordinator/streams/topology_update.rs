@@ -31,9 +31,9 @@ use super::status::Status;
 use super::topology::diff::TopologyDiff;
 use super::topology::hazards::{Hazard, HazardKind};
 use super::{StreamsGroup, TopicOffsets, config, topology};
-use crate::Env;
 use crate::coordinator::members::{GroupRecords, TargetMetadata, timers};
 use crate::coordinator::{Coordinator, Effect, GroupError, InternalTopic, Record, Soft, capacity};
+use crate::{Env, RequestContext};
 
 /// The topology of a request, compared with that of the group.
 pub(super) enum OfferedTopology {
@@ -84,14 +84,14 @@ pub(super) fn prepare(
     soft: &mut Soft,
     env: &Env,
     group_id: &GroupId,
-    request: &StreamsGroupHeartbeatRequest,
+    context: &RequestContext<StreamsGroupHeartbeatRequest>,
     offered: &OfferedTopology,
-    authorizer: &Authorizer,
+    offsets: &TopicOffsets,
 ) -> Result<Option<TopologyUpdate>, GroupError> {
-    let offsets = std::mem::take(&mut soft.topic_offsets);
+    let RequestContext { request, authorizer, .. } = context;
     let offered = match offered {
         OfferedTopology::Changed(offered) => offered,
-        OfferedTopology::First(offered) => return check_first(offered, env, group_id, &offsets).map(|()| None),
+        OfferedTopology::First(offered) => return check_first(offered, env, group_id, offsets).map(|()| None),
         OfferedTopology::NothingNew | OfferedTopology::Malformed(_) => return Ok(None),
     };
     let Some(group) = coordinator.streams_group(group_id) else { return Ok(None) };
@@ -117,7 +117,7 @@ pub(super) fn prepare(
 
     // Each removal of a member bumps the epoch, so this is the epoch that the group will have when it is empty.
     let final_epoch = i64::from(group.epoch()).saturating_add_unsigned(group.members.len() as u64);
-    let diff = TopologyDiff::new(stored, offered, &env.image, &offsets, final_epoch);
+    let diff = TopologyDiff::new(stored, offered, &env.image, offsets, final_epoch);
     let override_matches = override_matches(&diff, env, group_id);
     // Live members may still catch up.
     let is_final = |hazard: &&Hazard| !(had_live_members && matches!(hazard.kind, HazardKind::Unread { .. }));

@@ -63,7 +63,7 @@ impl Fixture {
 
     /// Decides and replays an input. Asserts that the reply depends on the latest metadata change.
     fn decide(&mut self, input: Input) -> (Option<Response>, Vec<Effect>) {
-        let mut decision = self.metadata.decide(&mut (), &mut self.env, input);
+        let mut decision = self.metadata.decide(&mut (), &mut self.env, (), input);
         assert_eq!(decision.required_lsn, self.metadata.image().lsn);
         self.replay(std::mem::take(&mut decision.records));
         assert!(decision.replies.len() <= 1);

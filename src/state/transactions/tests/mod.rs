@@ -48,7 +48,7 @@ impl Fixture {
     }
 
     fn decide(&mut self, input: Input) -> Decision<TransactionCoordinator> {
-        let decision = self.coordinator.decide(&mut self.soft, &mut self.env, input);
+        let decision = self.coordinator.decide(&mut self.soft, &mut self.env, (), input);
         self.replay(&decision.records);
         assert!(decision.effects.len() <= 1, "a decision ends at most one transaction");
         self.completed.extend(decision.effects.iter().cloned());
@@ -56,6 +56,7 @@ impl Fixture {
     }
 
     fn replay(&mut self, records: &[Record]) {
+        self.coordinator.accept(&mut self.soft, &self.env, &(), records);
         if !records.is_empty() {
             self.lsn = self.lsn.next();
         }
@@ -139,7 +140,7 @@ impl Fixture {
             producer_epoch: ProducerEpoch(producer.1),
             if_not_added,
         };
-        match self.coordinator.verify_write(&mut self.soft, &self.env, &write, partition) {
+        match self.coordinator.verify_write(&self.env, &write, partition) {
             Ok(records) => {
                 self.replay(&records);
                 ErrorCode::None

@@ -81,7 +81,7 @@ fn handle(
         may_reset_offsets: false,
         request: translate::heartbeat(request, &member_id, endpoint_epoch)?,
     };
-    let origin = topology_id.map_or(heartbeat::Origin::Member, heartbeat::Origin::Draft);
+    let origin = heartbeat::Origin::Draft(topology_id);
     let (released_response, decision) = heartbeat::handle(coordinator, soft, env, &released, origin)?;
     if request.member_epoch < JOIN_EPOCH {
         let leave_response =

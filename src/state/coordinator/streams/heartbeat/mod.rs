@@ -28,7 +28,7 @@ use self::lookup::ResolvedMember;
 use self::plan::HeartbeatPlan;
 use super::soft::{SoftGroup, SoftMember, held_joins};
 use super::topology_update::{self, OfferedTopology};
-use super::{StreamsGroup, config, history, offload, timers, topology_description};
+use super::{Logs, StreamsGroup, TopicOffsets, config, history, offload, timers, topology_description};
 use crate::coordinator::members::explain::session_wait;
 use crate::coordinator::members::leave;
 use crate::coordinator::members::presence::Presence;
@@ -36,12 +36,12 @@ use crate::coordinator::{Coordinator, GroupError, GroupType, Soft, TimerKey, cap
 use crate::{Decision, Env, RequestContext, Timers};
 
 /// Where a heartbeat comes from.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub(super) enum Origin<'a> {
-    /// A member that sends an ordinary heartbeat, join or leave.
-    Member,
-    /// A member that uses the draft dialect and sends this topology id instead of the topology.
-    Draft(&'a str),
+    /// A member that sends an ordinary heartbeat, join or leave, with the offsets that its topology is judged by.
+    Member(&'a TopicOffsets),
+    /// A member that uses the draft dialect, with the id that it sends instead of a topology.
+    Draft(Option<&'a str>),
     /// The coordinator, which completes a member's held join.
     HeldJoin,
 }
@@ -88,12 +88,14 @@ pub(in crate::coordinator) fn decide(
     coordinator: &Coordinator,
     soft: &mut Soft,
     env: &Env,
+    logs: Logs<'_>,
     context: &RequestContext<StreamsGroupHeartbeatRequest>,
 ) -> Decision<Coordinator> {
+    let offsets = logs.read(coordinator, soft, env, &context.request);
     if let Some(error) = report::request_forgotten_offsets(coordinator, soft, env, context) {
         return reject(coordinator, soft, env, context, error);
     }
-    match handle(coordinator, soft, env, context, Origin::Member) {
+    match handle(coordinator, soft, env, context, Origin::Member(&offsets)) {
         Ok((response, mut decision)) => {
             decision.replies.push(context.reply(response));
             decision.required_lsn =
@@ -129,7 +131,7 @@ pub(super) fn handle(
     origin: Origin<'_>,
 ) -> Result<(StreamsGroupHeartbeatResponse, Decision<Coordinator>), GroupError> {
     let (response, mut decision) = update_member(coordinator, soft, env, context, origin)?;
-    if origin != Origin::HeldJoin {
+    if !matches!(origin, Origin::HeldJoin) {
         decision.replies.extend(held_joins::release_early(soft, &context.request));
     }
     Ok((response, decision))
@@ -142,9 +144,10 @@ fn update_member(
     context: &RequestContext<StreamsGroupHeartbeatRequest>,
     origin: Origin<'_>,
 ) -> Result<(StreamsGroupHeartbeatResponse, Decision<Coordinator>), GroupError> {
-    let topology_id = match origin {
-        Origin::Draft(topology_id) => Some(topology_id),
-        Origin::Member | Origin::HeldJoin => None,
+    let (topology_id, offsets) = match origin {
+        Origin::Member(offsets) => (None, offsets),
+        Origin::Draft(topology_id) => (topology_id, &TopicOffsets::default()),
+        Origin::HeldJoin => (None, &TopicOffsets::default()),
     };
     let request = &context.request;
     GroupType::Streams.check_enabled(&env.config)?;
@@ -160,7 +163,7 @@ fn update_member(
     let group_id = coordinator.shared_id(&request.group_id);
     let stored = existing.unwrap_or(&empty_group);
     let offered = OfferedTopology::of(request, stored, env);
-    let update = topology_update::prepare(coordinator, soft, env, &group_id, request, &offered, &context.authorizer)?;
+    let update = topology_update::prepare(coordinator, soft, env, &group_id, context, &offered, offsets)?;
     // After an update, the group already has the offered topology.
     let offered = if update.is_some() { OfferedTopology::NothingNew } else { offered };
     let group = update.as_ref().map_or(stored, |update| &update.next_group);

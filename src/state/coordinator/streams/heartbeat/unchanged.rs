@@ -17,7 +17,7 @@ use crate::coordinator::streams::reconcile::MemberState;
 use crate::coordinator::streams::soft::SoftGroup;
 use crate::coordinator::streams::soft::restores::Restores;
 use crate::coordinator::streams::soft::settled::Settled;
-use crate::coordinator::streams::{StreamsGroup, member, topology_description};
+use crate::coordinator::streams::{StreamsGroup, TopicOffsets, member, topology_description};
 use crate::coordinator::{Coordinator, Meters, Soft};
 use crate::{Decision, Env, RequestContext};
 
@@ -167,7 +167,8 @@ fn assert_full_path_agrees(
     response: &StreamsGroupHeartbeatResponse,
 ) {
     let before = SoftSnapshot::of(soft, group_id, member_id);
-    let (expected, decision) = handle(coordinator, soft, env, context, Origin::Member).expect("the heartbeat is valid");
+    let origin = Origin::Member(&TopicOffsets::default());
+    let (expected, decision) = handle(coordinator, soft, env, context, origin).expect("the heartbeat is valid");
     assert_eq!(*response, expected, "the fast path gives the full path's response");
     assert!(decision.records.is_empty() && decision.effects.is_empty() && decision.replies.is_empty(), "{decision:?}");
     assert_eq!(before, SoftSnapshot::of(soft, group_id, member_id), "the fast path leaves the full path's soft state");

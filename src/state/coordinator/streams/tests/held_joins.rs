@@ -196,7 +196,12 @@ fn reset_after_a_panic_fails_the_held_joins_of_its_group() {
     broker.script.command("group other");
     broker.join("B", "pB");
     let harness = &mut broker.script.harness;
-    let failed = Coordinator::reset(&harness.coordinator, &mut harness.soft, &mut harness.env, Some("g".into()));
+    let failed = Coordinator::reset(
+        &harness.coordinator,
+        &mut harness.soft,
+        &mut harness.env,
+        crate::coordinator::Scope { group: Some("g".into()), meter: None },
+    );
     assert_eq!(failed, [ReplyTo(1)]);
     assert_eq!(broker.wait(100), ["B: 2; A{0:[0,1]} S{} W{}; eie 0 []"]);
 }

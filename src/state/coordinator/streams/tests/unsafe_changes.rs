@@ -66,7 +66,7 @@ fn join(script: &mut Script, offsets: &str) -> String {
     for words in offsets.split(' ').collect::<Vec<_>>().chunks(4) {
         let [start, end] = [1, 3].map(|index| words[index].parse().unwrap());
         let committed = (words[2] != "none").then(|| words[2].parse().unwrap());
-        script.harness.soft.topic_offsets.add_partition(&words[0].into(), start..end, committed);
+        script.harness.topic_offsets.add_partition(&words[0].into(), start..end, committed);
     }
     script.command("J B pB").to_owned()
 }
@@ -268,7 +268,7 @@ fn lag_is_judged_by_current_offsets_once_the_members_have_left() {
     assert!(join(&mut script, "r 0 5 9").contains("Waiting for the group's members"));
     script.command("L A");
     assert!(join(&mut script, "r 0 5 9").contains("a lag of 4"));
-    script.harness.soft.topic_offsets.group_lsn = Some(Lsn(1));
+    script.harness.topic_offsets.group_lsn = Some(Lsn(1));
     assert!(join(&mut script, "r 0 5 5").contains("COORDINATOR_LOAD_IN_PROGRESS The group changed"));
     join(&mut script, "r 0 9 9");
     assert!(is_accepted(&script));

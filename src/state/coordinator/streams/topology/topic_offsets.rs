@@ -1,4 +1,4 @@
-//! The offsets that show which internal topics hold data. The runtime reads them before a group takes a topology.
+//! The offsets that show which internal topics hold data. They are read before a group takes a topology.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -89,7 +89,7 @@ impl Coordinator {
     }
 
     /// Reads the offsets of [`Coordinator::topics_to_inspect`], in a runtime that has the logs.
-    pub fn read_topic_offsets(
+    pub(crate) fn read_topic_offsets(
         &self,
         env: &Env,
         request: &StreamsGroupHeartbeatRequest,
