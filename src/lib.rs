@@ -75,8 +75,9 @@ pub mod config {
         Address, ClassName, CleanupPolicy, CompatibilityLevel, CompressionType, Config, ConfigError, ConsumerAssignor,
         Durability, GroupConfig, IsolationLevel, Listener, MessageTimestampType, MigrationPolicy, NewTopic,
         OffsetReset, RebalanceProtocol, Setting, ShareAssignor, Spelled, TopicConfig, TopologyUpdates, Warning,
-        container_listeners, environment_settings, nearest, parse_address, parse_properties, properties_text,
+        nearest, parse_address, parse_properties, properties_text,
     };
+    pub use streamkeeper_embed::{container_listeners, environment_settings};
     // For this project's tests, which generate `docs/settings.md` from the tables.
     #[doc(hidden)]
     pub use streamkeeper_base::config::{
@@ -104,7 +105,7 @@ pub mod protocol {
 #[doc(hidden)]
 #[cfg(feature = "registry")]
 pub mod schema {
-    pub use streamkeeper_protocol::schema::{Dependency, SchemaError, SchemaType};
+    pub use streamkeeper_batch::schema::{Dependency, SchemaError, SchemaType};
     pub use streamkeeper_schema::Schema;
 }
 

@@ -11,6 +11,7 @@
 //! - [`validate()`] checks a client's batch before it is appended.
 //! - [`BatchBuilder`] writes batches.
 //! - The broker itself uses `validate_within`, `RecordStream` and `retain`, which stay within its memory budget.
+//! - `schema` has the framing of a record that names its schema, and the types that all users of schemas share.
 //!
 //! # Invariants
 //!
@@ -23,8 +24,11 @@ mod compression;
 mod effort;
 mod iter;
 mod lz4;
+mod meta;
 mod record;
 mod retain;
+#[doc(hidden)]
+pub mod schema;
 mod snappy;
 mod split;
 mod stream;
@@ -44,14 +48,15 @@ mod malformed_tests;
 pub use builder::{BatchBuilder, NewRecord};
 pub use effort::Effort;
 pub use iter::{RecordIter, RecordShape, RecordShapes, records};
+pub use meta::{BatchMeta, add_to_sequence};
 pub use record::transaction_marker_key;
 pub use record::{Headers, Record};
 pub use retain::retain;
 pub use split::split;
 pub use stream::{Chunk, RecordInfo, RecordStream};
 pub use streamkeeper_protocol::batch::{
-    Attributes, BatchError, BatchHeader, BatchMeta, Compression, TimestampType, add_to_sequence, assemble,
-    set_base_offset, set_leader_epoch, set_max_timestamp,
+    Attributes, BatchError, BatchHeader, Compression, TimestampType, assemble, set_base_offset, set_leader_epoch,
+    set_max_timestamp,
 };
 pub use validate::{Invalid, RecordError, Rules, Validated, decompressed_bytes_max, validate};
 pub use validate::{validate_with_effort, validate_within};

@@ -7,12 +7,12 @@ use std::task::{self, Poll};
 
 use futures_util::future::BoxFuture;
 use streamkeeper_node::work::{Outcome, Work};
-use streamkeeper_platform::net::ListenSocket;
 use streamkeeper_protocol::{ApiKey, Request, WireError};
 use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
 
 use crate::Endpoint;
+use crate::ListenSocket;
 pub use crate::context::Context;
 
 /// A connection from a socket of the hook, and the address to advertise to it.

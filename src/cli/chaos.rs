@@ -8,13 +8,13 @@ use std::time::Duration;
 use clap::Args;
 use streamkeeper_base::types::printable::printable;
 use streamkeeper_platform::stdout::print;
-use streamkeeper_platform::stop_signals::StopSignals;
 use streamkeeper_testing::explorer::{
     self, Acceptance, ChaosError, NO_VERDICT, Options, Replay, Report, ReportDirectory, Scope, Shard, notice,
 };
 use streamkeeper_testkit::faults::chaos::ChaosKind;
 use streamkeeper_testkit::faults::chaos::exploration::WHOLE_COMMAND;
 use streamkeeper_testkit::faults::chaos::plan::{DURATION_MAX, PlannedFault};
+use streamkeeper_tools::stop_signals::StopSignals;
 
 use super::values::parse_duration;
 

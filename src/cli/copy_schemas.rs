@@ -4,9 +4,9 @@ use std::error::Error;
 
 use clap::Args;
 use streamkeeper_base::types::printable::printable;
-use streamkeeper_platform::stop_signals::until_signal;
 use streamkeeper_tools::schema_registry::RegistryConfig;
 use streamkeeper_tools::schema_registry::copy::{Copier, READWRITE, describe};
+use streamkeeper_tools::stop_signals::until_signal;
 
 use super::print;
 

@@ -18,9 +18,9 @@ use streamkeeper_gateway::{self, Options, Role, SystemHost, watchdog};
 use streamkeeper_http::HttpAuth;
 use streamkeeper_http::access::{AccessRule, Deployment};
 use streamkeeper_platform::clock::Clock;
-use streamkeeper_platform::stop_signals::StopSignals;
 use streamkeeper_platform::system::raise_open_file_limit;
 use streamkeeper_state::coordinator::Assignors;
+use streamkeeper_tools::stop_signals::StopSignals;
 use tokio::process::Command;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -282,7 +282,7 @@ async fn serve_http(
     stop: &CancellationToken,
 ) -> Result<SocketAddr, Box<dyn Error>> {
     let host = if address.host.is_empty() { "0.0.0.0" } else { &address.host };
-    let listener = streamkeeper_platform::net::listen(host, address.port).await;
+    let listener = streamkeeper_broker::listen::listen(host, address.port).await;
     let listener = listener
         .map_err(|error| format!("cannot listen on {address} for HTTP: {error}; choose another address with --http"))?;
     let bound = listener.local_addr()?;

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use clap::Args;
 use hyper::StatusCode;
-use streamkeeper_base::config::{Address, container_listeners, parse_address};
+use streamkeeper_base::config::{Address, parse_address};
+use streamkeeper_embed::container_listeners;
 
 use super::{environment, http, print};
 

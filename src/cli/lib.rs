@@ -35,8 +35,9 @@ use std::io::{self, Write};
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use streamkeeper_base::config::{Setting, environment_settings};
+use streamkeeper_base::config::Setting;
 use streamkeeper_base::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable, printable_lines};
+use streamkeeper_embed::environment_settings;
 use streamkeeper_platform::line_queue::STDERR;
 use streamkeeper_platform::stdout::print;
 use streamkeeper_tools as tools;

@@ -13,11 +13,13 @@
 //! - The retries of a request end with the timeout of its call.
 
 pub mod admin;
+pub mod broker_addresses;
 pub mod draft;
 #[allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "not a public API")]
 pub mod frames;
 #[allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "not a public API")]
 pub mod http;
+pub mod properties;
 #[allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "not a public API")]
 pub mod records;
 pub(crate) mod security;

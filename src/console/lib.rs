@@ -19,6 +19,7 @@ pub mod explain;
 pub mod history;
 pub mod lag;
 pub mod members;
+mod metrics;
 pub mod offsets_topic;
 pub mod parameters;
 mod record_reads;

@@ -6,12 +6,12 @@ use streamkeeper_broker::limits::{configured_max, limit_reached};
 use streamkeeper_broker::{Running, ServerState};
 use streamkeeper_http::responses::{HttpError, HttpResponse, HttpResult, ok, text, with_content_type};
 use streamkeeper_node::Status;
-use streamkeeper_node::metrics::StateNames;
 use tokio::sync::Mutex;
 
 use super::GATEWAY_ON_STANDBY;
 use super::call::Call;
 use super::explain::report::{ExplainError, explain};
+use super::metrics::states::{StateNames, with_names};
 use super::parameters::{GROUP, Parameter, ParameterValue};
 
 /// Held while the metrics are rendered, because the memory limit has room for only one large operation.
@@ -109,9 +109,9 @@ pub(super) async fn metrics(call: &Call<'_>) -> HttpResult {
             }
             refresh_registry_metrics(running);
             let sampler = &call.context.ui.sampler;
-            running.metrics.text_with(names).map(|text| sampler.append_metrics(text, running.handle.config()))
+            running.metrics.text().map(|text| sampler.append_metrics(with_names(&text, names), running.handle.config()))
         }
-        ServerState::Standby(metrics) => metrics.text_with(names),
+        ServerState::Standby(metrics) => metrics.text().map(|text| with_names(&text, names)),
         // Fail the scrape instead of wrongly reporting zero groups.
         ServerState::Loading | ServerState::ReloadFailed(_) => return Ok(status_response(&state)),
     };

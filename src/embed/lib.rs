@@ -11,6 +11,7 @@
 mod commands;
 mod control;
 mod crashes;
+mod environment;
 mod ephemeral;
 mod fixture;
 mod host;
@@ -21,6 +22,7 @@ mod snapshots;
 mod topics;
 mod users;
 
+pub use environment::{container_listeners, environment_settings};
 pub use fixture::{Application, Connection, Fixture, NewApplication, NewSchema};
 pub use server::{Server, ServerBuilder};
 

@@ -8,7 +8,9 @@ use std::time::Duration;
 
 use streamkeeper_base::config::{Address, Config, ConfigError, Listener, NewTopic, parse_address};
 use streamkeeper_base::types::{TimestampMs, random_seed};
+use streamkeeper_broker::ListenSocket;
 use streamkeeper_broker::limits::has_allowlist;
+use streamkeeper_broker::listen::{BACKLOG_MAX, listen_with_backlog};
 use streamkeeper_broker::{
     ConnectionRegistry, Endpoint, KafkaListener, ListenerSecurity, ServerState, check_client_auth_applies,
 };
@@ -19,7 +21,6 @@ use streamkeeper_http::HttpAuth;
 use streamkeeper_http::access::{AccessRule, Deployment};
 use streamkeeper_node::{Loaded, Status};
 use streamkeeper_platform::clock::Clock;
-use streamkeeper_platform::net::{BACKLOG_MAX, ListenSocket, listen_with_backlog};
 #[cfg(feature = "registry")]
 use streamkeeper_registry::RegistryApi;
 use streamkeeper_state::coordinator::Assignors;

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use streamkeeper_base::config::{Config, ConfigError};
-use streamkeeper_base::types::access::scram_keys::{credential, salted_password};
 use streamkeeper_base::types::{AccessImage, ScramCredential, ScramMechanism};
 use streamkeeper_broker::KafkaListener;
 use streamkeeper_cluster::access;
@@ -15,6 +14,7 @@ use streamkeeper_protocol::messages::AlterUserScramCredentialsRequest;
 use streamkeeper_protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
 use streamkeeper_protocol::{Response, message};
 use streamkeeper_security::scram::{ITERATIONS, random_text};
+use streamkeeper_security::scram_keys::{credential, salted_password};
 use streamkeeper_security::{PLACEHOLDER_ERROR, is_placeholder};
 
 /// The SCRAM-SHA-256 credential of each user's option.

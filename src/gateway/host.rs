@@ -78,7 +78,7 @@ impl Host for SystemHost {
         let handshakes = self.handshakes.clone();
         Box::pin(async move {
             let host = if address.host.is_empty() { "0.0.0.0" } else { &address.host };
-            let listener = streamkeeper_platform::net::listen_with_backlog(host, address.port, backlog).await?;
+            let listener = streamkeeper_broker::listen::listen_with_backlog(host, address.port, backlog).await?;
             let port = listener.local_addr()?.port();
             let accepts = poll_fn(move |context| listener.poll_accept(context).map(Some));
             let incoming = accepts.map(move |accepted| {

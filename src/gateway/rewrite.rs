@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use streamkeeper_base::types::ErrorCode;
+use streamkeeper_client::broker_addresses::{BrokerAddress, broker_addresses};
 use streamkeeper_client::frames::{PREFIX_BYTES, invalid, starts_without_error};
 use streamkeeper_protocol::messages::ApiVersionsResponse;
 use streamkeeper_protocol::messages::api_versions_response::ApiVersion;
-use streamkeeper_protocol::{ApiKey, BrokerAddress, Response, WireError, broker_addresses, message};
+use streamkeeper_protocol::{ApiKey, Response, WireError, message};
 
 use super::active::ActiveGateway;
 use super::{handlers, listeners};

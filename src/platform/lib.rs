@@ -14,14 +14,11 @@
 pub mod budget;
 pub mod clock;
 pub mod line_queue;
-mod listen;
-mod listen_socket;
 pub mod net;
 #[cfg(not(target_os = "linux"))]
 mod not_linux;
 pub mod progress;
 pub mod stdout;
-pub mod stop_signals;
 #[cfg(test)]
 mod tests;
 #[cfg(unix)]

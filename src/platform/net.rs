@@ -1,10 +1,8 @@
-//! TCP connections and listeners.
+//! TCP sockets.
 
 use std::io;
 
-pub use super::listen::{BACKLOG_MAX, listen, listen_with_backlog};
-pub use super::listen_socket::ListenSocket;
-pub use super::sockets::connect;
+pub use super::sockets::{bind, connect, resolve};
 
 /// Whether an error means that the peer has closed or reset the connection, unlike a timeout or an unreachable host.
 pub fn is_closed_by_peer(error: &io::Error) -> bool {

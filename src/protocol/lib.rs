@@ -12,7 +12,6 @@
 
 pub mod apis;
 pub mod batch;
-mod broker_addresses;
 pub mod consumer;
 pub mod coordinator_key;
 mod error_messages;
@@ -28,14 +27,12 @@ pub mod re2;
 mod response_meter;
 #[cfg(any(test, feature = "test-support"))]
 pub mod samples;
-pub mod schema;
 mod segments;
 mod shape;
 pub mod versions;
 
 pub use apis::exchange::Exchange;
 pub use apis::{ApiKey, Numbering, Request, Response, WireError};
-pub use broker_addresses::{BrokerAddress, broker_addresses};
 pub use error_messages::{ErrorMessages, shortened};
 pub use kafka_wire_core::{StrBytes, Uuid};
 pub use response_meter::{ResponseMeter, TooLarge};

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use serde_json::Value;
+use streamkeeper_batch::schema::wire::SchemaKey;
+use streamkeeper_batch::schema::{DEPENDENCIES_MAX, SCHEMA_BYTES_MAX, SchemaType};
 use streamkeeper_cluster::registry::{
     Contract, Deleted, INVALID_SCHEMA, Mode, Reference, Registration, RegistryError, RegistryImage, SchemaValue,
     Settings, Subject,
 };
-use streamkeeper_protocol::schema::wire::SchemaKey;
-use streamkeeper_protocol::schema::{DEPENDENCIES_MAX, SCHEMA_BYTES_MAX, SchemaType};
 use streamkeeper_schema::{Schema, Spelling, memory, repair_wire_literals};
 
 use super::contract::{self, Metadata, RuleSet};

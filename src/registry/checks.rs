@@ -1,7 +1,7 @@
 //! The checks that a schema must pass to become a new version.
 
+use streamkeeper_batch::schema::wire::SchemaKey;
 use streamkeeper_cluster::registry::{CompatibilityLevel, CompatibilityPolicy, Contract, Deleted, RegistryError};
-use streamkeeper_protocol::schema::wire::SchemaKey;
 use streamkeeper_schema::{Comparison, Schema};
 
 use super::Version;

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
+use streamkeeper_batch::schema::wire::SchemaKey;
 use streamkeeper_cluster::registry::{
     Deleted, Lineage, Reference, RegistryError, RegistryImage, SchemaValue, Subject, content_guid,
 };
-use streamkeeper_protocol::schema::wire::SchemaKey;
 use streamkeeper_schema::{Schema, Spelling};
 use uuid::Uuid;
 

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 use serde_json::json;
+use streamkeeper_batch::schema::wire::SchemaKey;
 use streamkeeper_cluster::registry::{Change, Registration, RegistryError, SchemaValue};
-use streamkeeper_protocol::schema::wire::SchemaKey;
 use streamkeeper_schema::Spelling;
 use uuid::Uuid;
 

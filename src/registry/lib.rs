@@ -28,14 +28,14 @@ use hyper::body::Incoming;
 use hyper::http::request::Parts;
 use hyper::{Request, StatusCode};
 use serde::Serialize;
+use streamkeeper_batch::schema::SchemaError;
+use streamkeeper_batch::schema::wire::SchemaKey;
 use streamkeeper_cluster::registry::{
     Change, CompatibilityLevel, Outcome, RegistryError, RegistryImage, SubjectVersionValue,
 };
 use streamkeeper_node::blocking::run_blocking;
 use streamkeeper_node::{Handle, Unavailable, calls};
 use streamkeeper_platform::budget::{Pool, Purpose};
-use streamkeeper_protocol::schema::SchemaError;
-use streamkeeper_protocol::schema::wire::SchemaKey;
 use streamkeeper_storage::disk::DescriptorBudget;
 use tokio::net::TcpListener;
 use tokio::sync::{Mutex, RwLock, Semaphore, watch};

@@ -7,9 +7,9 @@ use std::cell::Cell;
 
 use bytes::Bytes;
 use streamkeeper_base::memory::{Share, process_limit};
+use streamkeeper_batch::schema::SchemaError;
 use streamkeeper_http::responses::{HttpResponse, with_content_type};
 use streamkeeper_platform::budget::{Pool, Reservation};
-use streamkeeper_protocol::schema::SchemaError;
 
 use super::CONTENT_TYPE;
 

@@ -4,11 +4,11 @@
 
 use std::collections::BTreeSet;
 
+use streamkeeper_batch::schema::SchemaType;
+use streamkeeper_batch::schema::wire::SchemaKey;
 use streamkeeper_cluster::registry::{
     Contract, Deleted, Mode, RegistryError, SchemaValue, Settings, SubjectVersionValue,
 };
-use streamkeeper_protocol::schema::SchemaType;
-use streamkeeper_protocol::schema::wire::SchemaKey;
 use streamkeeper_schema::{Schema, Spelling};
 
 use super::Version;

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use streamkeeper_batch::schema::SchemaError;
+use streamkeeper_batch::schema::wire::SchemaKey;
 use streamkeeper_cluster::registry::{RegistryImage, SchemaValue};
-use streamkeeper_protocol::schema::SchemaError;
-use streamkeeper_protocol::schema::wire::SchemaKey;
 use streamkeeper_schema::{Schema, memory};
 
 use super::limits::{Work, cache_bytes_max, check_parsed_size};
@@ -72,7 +72,7 @@ impl ParsedSchemas {
 
 #[cfg(test)]
 mod tests {
-    use streamkeeper_protocol::schema::SchemaType;
+    use streamkeeper_batch::schema::SchemaType;
 
     use super::*;
 

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde_json::json;
 use serde_json::value::RawValue;
+use streamkeeper_batch::schema::SchemaType;
+use streamkeeper_batch::schema::wire::SchemaKey;
 use streamkeeper_cluster::registry::{
     Deleted, Reference, RegistryError, RegistryImage, SCHEMA_NOT_FOUND, Subject, SubjectVersionValue, VersionSelector,
 };
-use streamkeeper_protocol::schema::SchemaType;
-use streamkeeper_protocol::schema::wire::SchemaKey;
 
 use super::contract::{Metadata, raw};
 use super::errors::BAD_REQUEST;

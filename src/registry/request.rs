@@ -8,12 +8,12 @@ use hyper::header::{CONTENT_TYPE, HeaderValue};
 use hyper::http::request::Parts;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use streamkeeper_batch::schema::SCHEMA_BYTES_MAX;
 use streamkeeper_cluster::registry::{Deleted, RegistryError, Subject, VersionSelector, without_default_context};
 use streamkeeper_http::body::ReceivedBody;
 use streamkeeper_http::query::parameter_map;
 use streamkeeper_http::responses::percent_decode;
 use streamkeeper_platform::budget::Pool;
-use streamkeeper_protocol::schema::SCHEMA_BYTES_MAX;
 use streamkeeper_schema::memory;
 
 use super::errors::{self, BAD_REQUEST, INVALID_BODY, INVALID_SUBJECT, INVALID_VERSION, UNSUPPORTED_MEDIA_TYPE};

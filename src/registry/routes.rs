@@ -2,9 +2,9 @@
 
 use hyper::Method;
 use serde_json::json;
+use streamkeeper_batch::schema::SchemaType;
+use streamkeeper_batch::schema::wire::SchemaKey;
 use streamkeeper_cluster::registry::{RegistryError, Subject};
-use streamkeeper_protocol::schema::SchemaType;
-use streamkeeper_protocol::schema::wire::SchemaKey;
 
 use super::errors::{INVALID_SUBJECT, method_not_allowed, not_found, unsupported_feature};
 use super::reads::{self, Form};

@@ -42,7 +42,7 @@ pub(super) fn pieces(mut text: &str) -> impl Iterator<Item = &str> {
 
 #[cfg(test)]
 mod tests {
-    use streamkeeper_protocol::schema::SchemaType;
+    use streamkeeper_batch::schema::SchemaType;
 
     use crate::Schema;
 

@@ -1,6 +1,6 @@
 //! The operations that each schema language implements, with their options and limits.
 
-use streamkeeper_protocol::schema::{Dependency, SchemaError};
+use streamkeeper_batch::schema::{Dependency, SchemaError};
 
 use super::decoded::DecodedRecord;
 

@@ -6,7 +6,7 @@
 //! # Invariants
 //!
 //! - Parsing and decoding are bounded in depth and memory, whatever the input.
-//! - Stored schemas load without this crate. What it shares with them is in [`streamkeeper_protocol::schema`].
+//! - Stored schemas load without this crate. What it shares with them is in [`streamkeeper_batch::schema`].
 
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "not a public API")]
 

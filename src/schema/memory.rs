@@ -2,7 +2,7 @@
 //! would exhaust the memory can be rejected before it is parsed.
 
 use streamkeeper_base::memory::count_json_values;
-use streamkeeper_protocol::schema::{Dependency, SchemaType};
+use streamkeeper_batch::schema::{Dependency, SchemaType};
 
 use super::protobuf;
 

@@ -1,6 +1,6 @@
 //! A parsed schema of any language.
 
-use streamkeeper_protocol::schema::{Dependency, SchemaError, SchemaType};
+use streamkeeper_batch::schema::{Dependency, SchemaError, SchemaType};
 
 use super::avro::AvroSchema;
 use super::decoded::DecodedRecord;

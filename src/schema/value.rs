@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::de::IgnoredAny;
-use streamkeeper_protocol::schema::SchemaError;
+use streamkeeper_batch::schema::SchemaError;
 
 use super::DEPTH_MAX;
 use super::json_string::{HexCase, push_string};

@@ -16,6 +16,13 @@ const SYNTAX_ERROR: &str = "it is not of the form: LoginModule required name=\"v
 
 pub type Options = BTreeMap<String, String>;
 
+/// Extracts the path of the JAAS file from JVM options.
+pub fn jaas_file(options: &str) -> Option<String> {
+    let (_, rest) = options.rsplit_once(&format!("-D{JAAS_FILE}="))?;
+    let path = rest.split_whitespace().next()?;
+    Some(path.trim_matches(['"', '\'']).to_owned())
+}
+
 #[derive(Debug, PartialEq, Eq)]
 enum Token {
     Word(String),

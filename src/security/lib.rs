@@ -22,6 +22,7 @@ mod mapping;
 mod reloadable;
 pub mod sasl;
 pub mod scram;
+pub mod scram_keys;
 mod settings;
 mod store_contents;
 mod stores;

@@ -5,11 +5,11 @@ use std::sync::LazyLock;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use ring::rand::{SystemRandom, generate};
-use streamkeeper_base::types::access::scram_keys::{credential, hash, salted_password, sign};
 use streamkeeper_base::types::{ScramCredential, ScramMechanism};
 
 use super::is_same_secret;
 use super::sasl::{escape_name, read_gs2_header, unescape_name};
+use super::scram_keys::{credential, hash, salted_password, sign};
 
 /// Kafka's default iteration count, and the minimum that the client accepts.
 pub const ITERATIONS: u16 = 4096;

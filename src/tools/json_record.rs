@@ -20,8 +20,8 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use streamkeeper_base::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
 use streamkeeper_base::types::{TimestampMs, base64};
+use streamkeeper_batch::schema::wire::SchemaKey;
 use streamkeeper_client::records::{FetchedRecord, Record};
-use streamkeeper_protocol::schema::wire::SchemaKey;
 
 use super::registry::{Part, Parts};
 

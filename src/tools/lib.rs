@@ -61,6 +61,7 @@ mod rules;
 pub mod schema_registry;
 mod scope;
 mod spec;
+pub mod stop_signals;
 mod style;
 mod suggestions;
 mod table;

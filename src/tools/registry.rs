@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use streamkeeper_base::types::CollectMap;
-use streamkeeper_protocol::schema::{SchemaType, wire};
+use streamkeeper_batch::schema::{SchemaType, wire};
 
 use super::ToolError;
 use super::common_options::SCHEMA_REGISTRY;

@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::json;
 use streamkeeper_base::types::CollectMap;
 use streamkeeper_client::admin::{Admin, CommittedOffset, OffsetChange, Offsets, TopicPartition};
-use streamkeeper_platform::stop_signals::until_signal;
 
 use super::command::Session;
 use super::common_options::{GROUP, TOPIC};
@@ -19,6 +18,7 @@ use super::output::Format;
 use super::reset::{print, read_file};
 use super::reset_scope::OffsetsByPartition;
 use super::scope::{TopicArgument, parse_topics};
+use super::stop_signals::until_signal;
 use super::{GroupTool, ToolError};
 
 /// The maximum number of new groups that a warning lists by name.

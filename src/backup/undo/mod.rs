@@ -26,10 +26,10 @@ use streamkeeper_base::types::printable::printable;
 use streamkeeper_client::admin::{AclOperation, Admin, AdminError, Isolation, TopicDescription, TopicPartition};
 use streamkeeper_client::records::earliest_and_latest_offsets;
 use streamkeeper_node::{BackupContents, StoredTopic};
-use streamkeeper_platform::stop_signals::until_signal;
 use streamkeeper_storage::disk::shell_path;
 use streamkeeper_tools::advice::admin_error;
 use streamkeeper_tools::internal_topics::is_named_internal;
+use streamkeeper_tools::stop_signals::until_signal;
 
 use crate::console::{ProgressBar, print_text};
 use crate::{BackupDir, BackupError, CommittedRecords, Manifest, Progress, RestoreOptions, rejected};

@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
+use streamkeeper_batch::schema::wire::SchemaKey;
 use streamkeeper_client::admin::{Admin, Node};
 use streamkeeper_node::StoredSchema;
-use streamkeeper_protocol::schema::wire::SchemaKey;
 use streamkeeper_tools::schema_registry::copy::{Api, IMPORT, READWRITE, VersionName, describe};
 use streamkeeper_tools::schema_registry::{RegistryClient, RegistryConfig, RegistryError};
 

@@ -168,7 +168,8 @@ impl Config {
     }
 
     /// Whether the named listener uses neither TLS nor SASL.
-    pub(crate) fn is_plaintext(&self, listener_name: &str) -> bool {
+    #[doc(hidden)]
+    pub fn is_plaintext(&self, listener_name: &str) -> bool {
         self.protocol_of(listener_name).is_ok_and(SecurityProtocol::is_plaintext)
     }
 

@@ -12,11 +12,9 @@ mod broker;
 mod check;
 mod choices;
 mod dev;
-mod environment;
 mod group;
 mod hints;
 mod ignored;
-mod images;
 mod ip_limits;
 mod key;
 mod known;
@@ -40,7 +38,6 @@ pub use choices::{
     CleanupPolicy, CompatibilityLevel, CompressionType, ConsumerAssignor, Durability, IsolationLevel,
     MessageTimestampType, MigrationPolicy, RebalanceProtocol, ShareAssignor, TopologyUpdates,
 };
-pub use environment::{container_listeners, environment_settings};
 pub use group::{GroupConfig, Period, Timing};
 pub use key::{ConfigError, OffsetReset};
 pub use listeners::{Address, Listener, parse_address};
@@ -66,15 +63,13 @@ pub use {
 pub use assignors::{HIGHLY_AVAILABLE, HIGHLY_AVAILABLE_ALIASES, STICKY};
 pub use authorizer::AuthorizerConfig;
 pub use dev::{DEV_PLACE, DEV_SETTINGS};
-pub use environment::jaas_file;
 pub use group::RESTORE_UNFINISHED;
-pub use images::{ImageSettings, Variables};
 pub use ip_limits::parse_ip_overrides;
 pub use key::list_elements;
 pub use listeners::SecurityProtocol;
 pub use names::{broker_key, is_broker_setting, listener_key, unknown_setting};
 pub use new_user::parse_user;
-pub use properties::{read_properties, with_java_names};
+pub use properties::{last_setting, parse_value, read_properties};
 pub use retention::keeps_more;
 pub use security::{IP_OVERRIDES, JAAS_FILE, security_key};
 pub use text::{LIST_BYTES_MAX, PROPERTIES_BYTES_MAX, check_decoded, read_bounded, unicode_text};

@@ -6,14 +6,6 @@ use std::path::Path;
 use super::ConfigError;
 use super::text::{PROPERTIES_BYTES_MAX, check_decoded, properties_text, read_bounded, strip_bom};
 
-/// librdkafka's names for properties that the Java client also has.
-const CLIENT_ALIASES: [(&str, &str); 4] = [
-    ("metadata.broker.list", "bootstrap.servers"),
-    ("sasl.mechanisms", "sasl.mechanism"),
-    ("ssl.ca.location", "ssl.truststore.location"),
-    ("compression.codec", "compression.type"),
-];
-
 /// A key-value pair and its source location.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Setting {
@@ -26,7 +18,7 @@ pub struct Setting {
 }
 
 /// The setting of `key` that applies, which is the last one.
-pub(super) fn last_setting<'a>(settings: &'a [Setting], key: &str) -> Option<&'a Setting> {
+pub fn last_setting<'a>(settings: &'a [Setting], key: &str) -> Option<&'a Setting> {
     settings.iter().rfind(|setting| setting.key == key)
 }
 
@@ -36,19 +28,6 @@ pub fn read_properties(path: impl AsRef<Path>) -> Result<Vec<Setting>, ConfigErr
     let bytes = read_bounded(path, PROPERTIES_BYTES_MAX)
         .map_err(|error| ConfigError::new("", format!("cannot read {name}: {error}")))?;
     parse_properties(&name, &properties_text(&bytes))
-}
-
-/// Gives librdkafka's client properties the Java client's names, unless those are set too.
-#[must_use]
-pub fn with_java_names(mut settings: Vec<Setting>) -> Vec<Setting> {
-    for (alias, key) in CLIENT_ALIASES {
-        if last_setting(&settings, key).is_none() {
-            for setting in settings.iter_mut().filter(|setting| setting.key == alias) {
-                key.clone_into(&mut setting.key);
-            }
-        }
-    }
-    settings
 }
 
 /// Parses the contents of a properties file. `file` is the name to use in source locations.
@@ -79,7 +58,7 @@ pub fn parse_properties(file: &str, text: &str) -> Result<Vec<Setting>, ConfigEr
 
 /// Reads text as the value of a property, but keeps the line breaks that no `\` precedes. Returns `None` for a
 /// malformed `\u` escape.
-pub(super) fn parse_value(text: &str) -> Option<String> {
+pub fn parse_value(text: &str) -> Option<String> {
     let mut joined = String::new();
     let mut is_continuation = false;
     for line in text.split_inclusive('\n') {

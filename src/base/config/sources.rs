@@ -257,7 +257,7 @@ fn unused_security_warning(settings: &[Setting]) -> Option<Warning> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::{environment_settings, parse_properties};
+    use crate::config::parse_properties;
 
     fn read(text: &str) -> Result<(Config, Vec<Warning>), ConfigError> {
         Config::from_sources(&parse_properties("server.properties", text)?, &[])
@@ -398,14 +398,17 @@ mod tests {
 
     #[test]
     fn longer_retention_must_not_lose_to_a_synonym_from_an_earlier_source() {
-        let retention = |file: &str, variables: &[(&str, &str)], overrides: &[(&str, &str)]| {
+        let retention = |file: &str, variables: &[&Setting], overrides: &[(&str, &str)]| {
             let owned = |&(key, value): &(&str, &str)| (key.to_owned(), value.to_owned());
             let mut settings = parse_properties("f", file).unwrap();
-            settings.extend(environment_settings(variables.iter().map(owned)));
+            settings.extend(variables.iter().copied().cloned());
             let outcome = Config::from_sources(&settings, &overrides.iter().map(owned).collect::<Vec<_>>());
             outcome.map(|(config, _)| config.retention_ms()).map_err(|error| error.to_string())
         };
-        let (ms, minutes) = (("KAFKA_LOG_RETENTION_MS", "5"), ("KAFKA_LOG_RETENTION_MINUTES", "1"));
+        let variable =
+            |name: &str, key: &str, value: &str| Setting { key: key.into(), value: value.into(), place: name.into() };
+        let ms = &variable("KAFKA_LOG_RETENTION_MS", "log.retention.ms", "5");
+        let minutes = &variable("KAFKA_LOG_RETENTION_MINUTES", "log.retention.minutes", "1");
         let hours = ("log.retention.hours", "-1");
         for (outcome, expected) in [
             (retention("log.retention.ms=2", &[], &[hours]), "--override: log.retention.hours has no effect"),
@@ -417,7 +420,7 @@ mod tests {
         }
         assert_eq!(retention("log.retention.ms=-1\nlog.roll.ms=2", &[minutes], &[("log.roll.hours", "1")]), Ok(-1));
         assert_eq!(retention("log.retention.ms=2\nlog.retention.hours=168", &[], &[]), Ok(2));
-        assert_eq!(retention("log.retention.hours=168", &[ms, minutes], &[]), Ok(5));
+        assert_eq!(retention("log.retention.hours=168", &[minutes, ms], &[]), Ok(5));
         assert_eq!(retention("log.retention.ms=2", &[minutes], &[("log.retention.ms", "7"), hours]), Ok(7));
     }
 

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use streamkeeper_base::types::access::scram_keys::salted_password;
 use streamkeeper_base::types::{ErrorCode, ScramMechanism};
 use streamkeeper_cluster::access::{ITERATIONS, Input as Access};
 use streamkeeper_node::work::Work;
@@ -11,6 +10,7 @@ use streamkeeper_node::{ClusterInput, Input, Slot};
 use streamkeeper_protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
 use streamkeeper_protocol::messages::{AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse};
 use streamkeeper_protocol::{Response, message};
+use streamkeeper_security::scram_keys::salted_password;
 
 use crate::context::Context;
 

@@ -1,6 +1,8 @@
 //! Accepts connections, enforces the connection limits, and closes connections on shutdown. Kafka's counterpart is the
 //! `Acceptor` of `SocketServer`.
 
+mod socket;
+
 use std::future::poll_fn;
 use std::net::{IpAddr, Ipv4Addr};
 use std::pin::pin;
@@ -10,12 +12,12 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use streamkeeper_base::config::IP_OVERRIDES;
-use streamkeeper_platform::net::ListenSocket;
 use tokio::io::AsyncWriteExt;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+pub use self::socket::ListenSocket;
 use super::authentication::{self, ListenerSecurity, NewClient};
 use super::connection::Connection;
 use super::context::Context;

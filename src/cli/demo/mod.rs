@@ -14,8 +14,8 @@ use streamkeeper_base::types::random_seed;
 use streamkeeper_client::admin::{AdminError, GroupState};
 use streamkeeper_client::records::{FlushError, ReadError};
 use streamkeeper_client::simulated_member::changelog_topic;
-use streamkeeper_platform::stop_signals::Signals;
 use streamkeeper_tools as tools;
+use streamkeeper_tools::stop_signals::Signals;
 use tokio::runtime::Runtime;
 use tokio::time::Instant;
 

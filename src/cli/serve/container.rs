@@ -4,8 +4,10 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use streamkeeper_base::config::{Address, ConfigError, ImageSettings, Setting, Variables};
+use streamkeeper_base::config::{Address, ConfigError, Setting};
 use streamkeeper_base::types::CollectMap;
+
+use super::images::{ImageSettings, Variables};
 
 /// The `wurstmeister/kafka` variables that hold a shell command. Each is paired with the variable, if any, whose
 /// default value is the command's output.

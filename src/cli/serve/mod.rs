@@ -4,6 +4,7 @@ mod arguments;
 mod container;
 mod data_dir;
 mod error;
+mod images;
 mod listeners;
 mod topics;
 mod users;
@@ -22,9 +23,9 @@ use streamkeeper_node::Durability;
 use streamkeeper_platform::Os;
 use streamkeeper_platform::process::Parent;
 use streamkeeper_platform::signals::is_hangup_ignored;
-use streamkeeper_platform::stop_signals::{StopSignals, stdin_closed};
 use streamkeeper_platform::system::raise_open_file_limit;
 use streamkeeper_storage::store::DataDir;
+use streamkeeper_tools::stop_signals::{StopSignals, stdin_closed};
 
 use self::error::ServeError;
 use self::listeners::listeners;

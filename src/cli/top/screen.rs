@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::io;
 use std::time::Duration;
 
-use streamkeeper_platform::stop_signals::Signals;
+use streamkeeper_tools::stop_signals::Signals;
 use tokio::sync::mpsc;
 
 use super::terminal::{self, Key, Terminal};

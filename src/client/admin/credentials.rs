@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use streamkeeper_base::types::access::scram_keys;
 use streamkeeper_base::types::{ErrorCode, ScramMechanism};
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::alter_user_scram_credentials_request::{
@@ -12,6 +11,7 @@ use streamkeeper_protocol::messages::alter_user_scram_credentials_request::{
 use streamkeeper_protocol::messages::describe_user_scram_credentials_request::UserName;
 use streamkeeper_protocol::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest};
 use streamkeeper_security::scram;
+use streamkeeper_security::scram_keys;
 
 use super::error::{Subject, check};
 use super::{Admin, AdminError};

@@ -7,8 +7,9 @@ use std::sync::Arc;
 use std::{fmt, io};
 
 use rustls::ClientConfig;
-use streamkeeper_base::config::{ConfigError, JAAS_FILE, SecurityProtocol, Setting, jaas_file};
+use streamkeeper_base::config::{ConfigError, JAAS_FILE, SecurityProtocol, Setting};
 use streamkeeper_base::types::CollectMap;
+use streamkeeper_security::jaas::jaas_file;
 use streamkeeper_security::{Settings, Stream, tls};
 
 use super::transport;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use streamkeeper_base::config::Config;
-use streamkeeper_base::types::access::{ScramCredentials, scram_keys};
+use streamkeeper_base::types::access::ScramCredentials;
 use streamkeeper_base::types::{AccessImage, ErrorCode, ScramCredential, ScramMechanism};
 use streamkeeper_protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
 use streamkeeper_protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
@@ -16,6 +16,7 @@ use streamkeeper_protocol::messages::{
     DescribeUserScramCredentialsResponse,
 };
 use streamkeeper_protocol::{ErrorMessages, ResponseMeter, TooLarge, message};
+use streamkeeper_security::scram_keys;
 use streamkeeper_state::Env;
 
 use super::{AccessControl, ItemError, Record, bounded_name, check_change_count, error_fields};

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use streamkeeper_base::types::{CollectMap, Lsn};
-use streamkeeper_protocol::schema::wire::SchemaKey;
+use streamkeeper_batch::schema::wire::SchemaKey;
 
 use super::error::{
     REFERENCE_EXISTS, SUBJECT_NOT_SOFT_DELETED, SUBJECT_SOFT_DELETED, VERSION_NOT_SOFT_DELETED, VERSION_SOFT_DELETED,

@@ -7,8 +7,8 @@ use std::sync::{Arc, LazyLock};
 
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use streamkeeper_base::types::Lsn;
-use streamkeeper_protocol::schema::wire::SchemaKey;
-use streamkeeper_protocol::schema::{DEPENDENCIES_MAX, DEPENDENCY_BYTES_MAX, Dependency, SchemaError, VersionSelector};
+use streamkeeper_batch::schema::wire::SchemaKey;
+use streamkeeper_batch::schema::{DEPENDENCIES_MAX, DEPENDENCY_BYTES_MAX, Dependency, SchemaError, VersionSelector};
 use uuid::Uuid;
 
 use super::records::entry_bytes;

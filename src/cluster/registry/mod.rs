@@ -22,7 +22,7 @@ pub use records::{
 pub use streamkeeper_base::config::CompatibilityLevel;
 
 use streamkeeper_base::types::{Lsn, TimestampMs};
-pub use streamkeeper_protocol::schema::VersionSelector;
+pub use streamkeeper_batch::schema::VersionSelector;
 
 use streamkeeper_state::{Decision, Env, ReplyTo, StateMachine};
 

@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use streamkeeper_base::config::CompatibilityLevel;
 use streamkeeper_base::memory::overflow_bytes;
-use streamkeeper_protocol::schema::SchemaType;
+use streamkeeper_batch::schema::SchemaType;
 use uuid::Uuid;
 
 use super::Subject;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-use streamkeeper_protocol::schema::wire::SchemaKey;
-use streamkeeper_protocol::schema::{DEPENDENCIES_MAX, SchemaType};
+use streamkeeper_batch::schema::wire::SchemaKey;
+use streamkeeper_batch::schema::{DEPENDENCIES_MAX, SchemaType};
 
 use super::changes::{INHERITED_BYTES_MAX, VERSIONS_MAX};
 use super::*;

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use streamkeeper_base::config::Config;
 use streamkeeper_log::Traffic;
-use streamkeeper_node::metrics::sampled::{self, Exposition, Series};
 
 use super::sample::{GroupSample, TopicLag};
 use super::{Sample, Sampler};
+use crate::metrics::sampled::{self, Exposition, Series};
 
 impl Sampler {
     /// Appends the metrics of the newest sample to `text`.

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use streamkeeper_protocol::schema::SchemaError;
-use streamkeeper_protocol::schema::wire::SchemaKey;
+use streamkeeper_batch::schema::SchemaError;
+use streamkeeper_batch::schema::wire::SchemaKey;
 #[cfg(feature = "registry")]
 use streamkeeper_registry::Work;
 #[cfg(feature = "registry")]

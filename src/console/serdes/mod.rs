@@ -13,10 +13,10 @@ use streamkeeper_registry::{ParsedSchemas, Work, check_parsed_size, has_rules};
 
 use super::HttpContext;
 pub use decoder::SchemaDecoder;
+use streamkeeper_batch::schema::SchemaType;
+use streamkeeper_batch::schema::wire::{self, KEY_HEADER, SchemaKey, VALUE_HEADER};
 use streamkeeper_cluster::registry::{Deleted, RegistryImage};
 use streamkeeper_node::Handle;
-use streamkeeper_protocol::schema::SchemaType;
-use streamkeeper_protocol::schema::wire::{self, KEY_HEADER, SchemaKey, VALUE_HEADER};
 #[cfg(feature = "registry")]
 use streamkeeper_schema::memory;
 

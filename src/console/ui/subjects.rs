@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde_json::{Value, json};
+use streamkeeper_batch::schema::wire::SchemaKey;
 use streamkeeper_cluster::registry::{Deleted, RegistryImage};
 use streamkeeper_http::responses::{HttpError, HttpResult, ok};
 use streamkeeper_node::Handle;
-use streamkeeper_protocol::schema::wire::SchemaKey;
 
 use super::listing::ListQuery;
 use super::to_json;

@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use streamkeeper_base::config::RESTORE_UNFINISHED;
 use streamkeeper_base::types::{CollectMap, GroupId, Offset, ProducerId, TopicId, TopicName, TopicPartition};
+use streamkeeper_batch::schema::wire::SchemaKey;
 use streamkeeper_cluster::registry::{self, SchemaValue};
 use streamkeeper_cluster::{partitions, share_partitions};
 use streamkeeper_log::{LogError, RecoveredOffsets, SalvageSummary, salvage};
-use streamkeeper_protocol::schema::wire::SchemaKey;
 use streamkeeper_state::coordinator::streams::records::{
     StreamsGroupTopologyDescriptionValue, StreamsGroupTopologyValue,
 };

@@ -1,7 +1,6 @@
 //! The requests to stop that a process receives from its terminal or from other processes.
 
-pub(crate) use tokio::signal::unix::Signal;
-pub use tokio::signal::unix::{SignalKind, signal};
+pub use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// Whether this process ignores SIGHUP, as under `nohup`. `None` if that is unknown.
 pub fn is_hangup_ignored() -> Option<bool> {

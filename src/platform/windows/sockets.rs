@@ -15,13 +15,13 @@ pub async fn connect(address: impl ToSocketAddrs) -> io::Result<TcpStream> {
 }
 
 /// Puts `::1` last. Windows lists it first for `localhost`, and takes two seconds to report a refused connection.
-pub(crate) async fn resolve(address: impl ToSocketAddrs) -> io::Result<Vec<SocketAddr>> {
+pub async fn resolve(address: impl ToSocketAddrs) -> io::Result<Vec<SocketAddr>> {
     let mut addresses: Vec<_> = lookup_host(address).await?.collect();
     addresses.sort_by_key(|address| address.ip() == Ipv6Addr::LOCALHOST);
     Ok(addresses)
 }
 
-pub(crate) fn bind(address: SocketAddr) -> io::Result<TcpSocket> {
+pub fn bind(address: SocketAddr) -> io::Result<TcpSocket> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
     if address.ip() == Ipv6Addr::UNSPECIFIED {
         // Accept IPv4 too. Unlike other systems, Windows turns `IPV6_V6ONLY` on by default.

@@ -7,6 +7,5 @@ mod header;
 pub use codec::Compression;
 pub use error::BatchError;
 pub use header::{
-    Attributes, BatchHeader, BatchMeta, TimestampType, add_to_sequence, assemble, seal, set_base_offset,
-    set_leader_epoch, set_max_timestamp,
+    Attributes, BatchHeader, TimestampType, assemble, seal, set_base_offset, set_leader_epoch, set_max_timestamp,
 };

@@ -4,7 +4,7 @@
 //!
 //! - The code that observes an event updates the metric.
 //! - A scrape copies a value that is counted elsewhere, in the `refresh` method of the metric's table.
-//! - A scrape writes it directly from a sample, if clients control its label values. These metrics are in [`sampled`].
+//! - A scrape writes it directly from a sample, if clients control its label values. The console has these metrics.
 //!
 //! A metric that also exists in Kafka has the name that Kafka's JMX exporter gives it, so existing dashboards work.
 //! Other metrics start with `streamkeeper_`. `metrics/README.md` lists all metrics with their units, and a test keeps
@@ -17,10 +17,8 @@ mod groups;
 mod memory;
 mod process;
 mod requests;
-pub mod sampled;
 mod schema_registry;
 mod snapshot;
-mod states;
 mod storage;
 mod table;
 #[cfg(test)]
@@ -43,7 +41,6 @@ use memory::MemoryMetrics;
 use process::ProcessMetrics;
 pub use requests::{RequestMetrics, RequestTimer};
 use schema_registry::SchemaRegistryMetrics;
-pub use states::StateNames;
 use storage::{CompactionMetrics, DiskMetrics, JournalMetrics, StoreMetrics};
 use table::{Collectors, metrics, set_saturating};
 
@@ -152,14 +149,6 @@ impl Metrics {
     pub fn record_load(&self, seconds: f64, records: usize) {
         self.startup.load_seconds.set(seconds);
         set_saturating(&self.startup.loaded_records, records);
-    }
-
-    /// Encodes all metrics in the Prometheus text format, with the given naming style for group states.
-    ///
-    /// # Errors
-    /// See [`Metrics::text`].
-    pub fn text_with(&self, names: StateNames) -> Result<String, prometheus::Error> {
-        self.text().map(|text| states::with_names(&text, names))
     }
 
     /// Encodes all metrics in the Prometheus text format.

@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Write as _};
 
-use streamkeeper_protocol::schema::SchemaError;
+use streamkeeper_batch::schema::SchemaError;
 
 use crate::message::{excerpt, first_few};
 use crate::{DEPTH_MAX, Value};

@@ -17,7 +17,7 @@ mod tests;
 mod union;
 mod validate;
 
-use streamkeeper_protocol::schema::{Dependency, SchemaError};
+use streamkeeper_batch::schema::{Dependency, SchemaError};
 
 use super::{Comparison, DECODED_BYTES_MAX, DecodedRecord, Language};
 use model::{Body, Definition, DefinitionId, Type};

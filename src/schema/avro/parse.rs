@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use streamkeeper_protocol::schema::{Dependency, SchemaError};
+use streamkeeper_batch::schema::{Dependency, SchemaError};
 
 use super::AvroSchema;
 use super::error::{PathError, Quoted, Result, Step};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use streamkeeper_base::types::CollectMap;
-use streamkeeper_protocol::schema::SchemaError;
+use streamkeeper_batch::schema::SchemaError;
 
 use super::AvroSchema;
 use super::error::Quoted;

@@ -1,7 +1,7 @@
 //! The checks of names and default values that only new schemas must pass.
 
 use streamkeeper_base::types::CollectMap;
-use streamkeeper_protocol::schema::SchemaError;
+use streamkeeper_batch::schema::SchemaError;
 
 use super::AvroSchema;
 use super::error::{Quoted, describe};

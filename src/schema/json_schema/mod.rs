@@ -18,7 +18,7 @@ mod validate;
 use std::fmt::Display;
 
 use serde_json::value::RawValue;
-use streamkeeper_protocol::schema::{Dependency, SchemaError};
+use streamkeeper_batch::schema::{Dependency, SchemaError};
 
 use super::message::{excerpt, first_few};
 use super::{Comparison, DEPTH_MAX, DecodedRecord, Language, Value};

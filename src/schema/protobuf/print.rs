@@ -10,7 +10,7 @@ use prost_reflect::prost_types::{
     ServiceDescriptorProto, UninterpretedOption,
 };
 use streamkeeper_base::types::CollectMap;
-use streamkeeper_protocol::schema::SCHEMA_BYTES_MAX;
+use streamkeeper_batch::schema::SCHEMA_BYTES_MAX;
 
 use super::{Result, camel_case, fail, literal, map_entry_name};
 

@@ -33,7 +33,7 @@ pub use explore::Options;
 pub use report::{NO_VERDICT, Report, ReportDirectory};
 pub use scope::{Replay, Scope, Shard};
 use streamkeeper_base::types::printable::printable_lines;
-use streamkeeper_platform::stop_signals::StopSignals;
+use streamkeeper_tools::stop_signals::StopSignals;
 
 use suite::Suite;
 pub use supervisor::supervise;

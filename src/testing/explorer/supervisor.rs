@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use streamkeeper_platform::Os;
 use streamkeeper_platform::process::{ProcessGroup, stdin_pipe};
-use streamkeeper_platform::stop_signals::StopSignals;
 use streamkeeper_testkit::faults::chaos::exploration::DIRECTORY_VARIABLE;
+use streamkeeper_tools::stop_signals::StopSignals;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, ChildStdin, Command};
 

@@ -15,8 +15,8 @@ use serde_json::{Value, json};
 use streamkeeper_embed::{Connection, FixtureError};
 use streamkeeper_platform::process::leave_process_group;
 use streamkeeper_platform::stdout::print;
-use streamkeeper_platform::stop_signals::StopSignals;
 use streamkeeper_testkit::faults::applications::Order;
+use streamkeeper_tools::stop_signals::StopSignals;
 use tokio::process::Command;
 use tokio::sync::oneshot;
 

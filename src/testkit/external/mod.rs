@@ -25,9 +25,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use streamkeeper_base::config::{ConfigError, NewTopic, read_properties, with_java_names};
+use streamkeeper_base::config::{ConfigError, NewTopic, read_properties};
 use streamkeeper_base::types::{TopicId, random_seed};
 use streamkeeper_client::admin::TopicPartition;
+use streamkeeper_client::properties::with_java_names;
 use streamkeeper_client::{Admin, AdminError, AdminOptions, Security};
 use tokio_util::sync::CancellationToken;
 

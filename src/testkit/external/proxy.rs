@@ -11,13 +11,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use streamkeeper_broker::listen::listen;
 use streamkeeper_client::admin::Node;
+use streamkeeper_client::broker_addresses::{BrokerAddress, broker_addresses};
 use streamkeeper_client::frames::{FrameStream, PREFIX_BYTES, send, starts_without_error};
 use streamkeeper_client::http::AnyError;
-use streamkeeper_platform::net;
 use streamkeeper_protocol::apis::Header;
 use streamkeeper_protocol::errors::{error_response, set_error_message};
-use streamkeeper_protocol::{ApiKey, BrokerAddress, Numbering, Request, Response, broker_addresses, topic_id};
+use streamkeeper_protocol::{ApiKey, Numbering, Request, Response, topic_id};
 use streamkeeper_security::Stream;
 use tokio::net::{TcpListener, TcpStream};
 
@@ -52,7 +53,7 @@ fn port_for(kafka: &Arc<ExternalKafka>, application: Option<u64>, broker: String
         if let Some(port) = ports.get(&(application, broker.clone())) {
             return Ok(*port);
         }
-        let listener = net::listen(HOST, 0).await?;
+        let listener = listen(HOST, 0).await?;
         let port = listener.local_addr()?.port();
         ports.insert((application, broker.clone()), port);
         let accepting = accept(Arc::clone(kafka), listener, application, broker);

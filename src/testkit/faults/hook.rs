@@ -8,9 +8,9 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use streamkeeper_broker::Endpoint;
+use streamkeeper_broker::ListenSocket;
 use streamkeeper_broker::hook::{Accepted, ConnectionHook, CutOff, Hook, Intercepted, OutcomeObserver};
 use streamkeeper_node::work::{Outcome, Work};
-use streamkeeper_platform::net::ListenSocket;
 use streamkeeper_protocol::{ApiKey, Request, WireError};
 use tokio_util::task::task_tracker::TaskTrackerToken;
 

@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 pub(super) use self::support::ClientKind;
-use streamkeeper_base::config::{SecurityProtocol, Setting, read_properties, with_java_names};
+use streamkeeper_base::config::{SecurityProtocol, Setting, read_properties};
 use streamkeeper_base::types::CollectMap;
 use streamkeeper_client::Security;
+use streamkeeper_client::properties::with_java_names;
 
 use self::support::Support;
 use super::ToolError;

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_batch::schema::wire::{self, SchemaKey};
 use streamkeeper_client::records::FetchedRecord;
-use streamkeeper_protocol::schema::wire::{self, SchemaKey};
 
 use crate::json_record::Decoded;
 use crate::registry::{Part, Parts};

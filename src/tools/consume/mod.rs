@@ -17,7 +17,6 @@ use streamkeeper_base::types::{Rng, TopicId, random_seed};
 use streamkeeper_client::admin::{Admin, AdminError};
 use streamkeeper_client::records::{Member, ReadError, RecordReader, Subscription};
 use streamkeeper_platform::clock::Clock;
-use streamkeeper_platform::stop_signals::Signals;
 use tokio::time::Instant;
 
 use self::group::GroupConsumer;
@@ -33,6 +32,7 @@ use super::error::Failure;
 use super::options::Options;
 use super::output::Output;
 use super::style::Style;
+use crate::stop_signals::Signals;
 
 /// The maximum time that a fetch waits for records.
 const FETCH_WAIT: Duration = Duration::from_millis(500);

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde_json::Value;
-use streamkeeper_protocol::schema::SchemaType;
-use streamkeeper_protocol::schema::wire::{self, SchemaKey};
+use streamkeeper_batch::schema::SchemaType;
+use streamkeeper_batch::schema::wire::{self, SchemaKey};
 
 use crate::json_record::{InputRecord, InputSchema};
 use crate::registry::{Part, Parts};

@@ -14,7 +14,6 @@ mod writer;
 use std::io::{IsTerminal, stdin};
 
 use streamkeeper_client::records::Producer;
-use streamkeeper_platform::stop_signals::Signals;
 use tokio::time::Instant;
 
 use self::encode::Encoder;
@@ -26,6 +25,7 @@ use super::command::{Invocation, Session, to_stderr};
 use super::output::Output;
 use super::style::Style;
 use super::{ToolError, output};
+use crate::stop_signals::Signals;
 
 fn run(invocation: Invocation<'_>) -> Result<Output, ToolError> {
     let options = &invocation.options;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use streamkeeper_base::config::{read_bounded, unicode_text};
-use streamkeeper_protocol::schema::{SCHEMA_BYTES_MAX, SchemaType};
+use streamkeeper_batch::schema::{SCHEMA_BYTES_MAX, SchemaType};
 
 use super::encode::{EncodePlan, PartPlan, SchemaChoice};
 use super::spec::{

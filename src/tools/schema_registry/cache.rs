@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use streamkeeper_protocol::schema::wire::SchemaKey;
+use streamkeeper_batch::schema::wire::SchemaKey;
 
 use super::Lookup;
 

@@ -18,9 +18,9 @@ use serde_json::json;
 use self::cache::Cache;
 pub use self::config::RegistryConfig;
 use self::transport::Transport;
-pub(crate) use streamkeeper_protocol::schema::VersionSelector as Version;
-use streamkeeper_protocol::schema::wire::SchemaKey;
-use streamkeeper_protocol::schema::{DEPENDENCIES_MAX, DEPENDENCY_BYTES_MAX, Dependency, SCHEMA_BYTES_MAX, SchemaType};
+pub(crate) use streamkeeper_batch::schema::VersionSelector as Version;
+use streamkeeper_batch::schema::wire::SchemaKey;
+use streamkeeper_batch::schema::{DEPENDENCIES_MAX, DEPENDENCY_BYTES_MAX, Dependency, SCHEMA_BYTES_MAX, SchemaType};
 use streamkeeper_schema::{Schema, Spelling};
 
 /// The characters that are escaped in a path segment.

@@ -9,8 +9,8 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use streamkeeper_base::types::printable::{MESSAGE_BYTES_MAX, abbreviated};
+use streamkeeper_batch::schema::{MEDIA_TYPE, RESPONSE_BYTES_MAX};
 use streamkeeper_client::http::{self, AnyError, Connection};
-use streamkeeper_protocol::schema::{MEDIA_TYPE, RESPONSE_BYTES_MAX};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::RegistryError;

@@ -5,7 +5,6 @@ mod acl_index;
 mod authorizer;
 mod quota;
 mod scram;
-pub mod scram_keys;
 
 use std::fmt;
 use std::sync::Arc;

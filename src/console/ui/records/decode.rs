@@ -1,7 +1,7 @@
 //! Converts keys, values and headers to text, in the format that the user chose or the one that fits the bytes.
 
 use streamkeeper_batch::FieldKind;
-use streamkeeper_protocol::schema::wire::{self, KEY_HEADER, VALUE_HEADER};
+use streamkeeper_batch::schema::wire::{self, KEY_HEADER, VALUE_HEADER};
 
 use super::decoded::Decoded;
 use super::limits::Limits;

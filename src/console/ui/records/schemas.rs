@@ -1,8 +1,8 @@
 //! Shows keys and values that have a schema id as JSON, or says why that is not possible.
 
+use streamkeeper_batch::schema::SchemaType;
+use streamkeeper_batch::schema::wire::{self, SchemaKey};
 use streamkeeper_node::Handle;
-use streamkeeper_protocol::schema::SchemaType;
-use streamkeeper_protocol::schema::wire::{self, SchemaKey};
 
 use super::decoded::Decoded;
 use super::reader::RawField;

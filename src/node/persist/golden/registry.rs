@@ -1,11 +1,11 @@
 //! Golden bytes of the schema registry's values.
 
 use streamkeeper_base::stored::Key;
+use streamkeeper_batch::schema::SchemaType;
 use streamkeeper_cluster::registry::{
     CompatibilityLevel, CompatibilityPolicy, Contract, Mode, Reference, SchemaIdsValue, SchemaValue, SchemaValueV1,
     Settings, SubjectConfigValue, SubjectConfigValueV1, SubjectVersionValue,
 };
-use streamkeeper_protocol::schema::SchemaType;
 
 use super::line;
 

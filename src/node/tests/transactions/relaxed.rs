@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use streamkeeper_base::types::Lsn;
+use streamkeeper_batch::schema::SchemaType;
 use streamkeeper_cluster::registry::{self, Change, Registration, SchemaValue};
-use streamkeeper_protocol::schema::SchemaType;
 use streamkeeper_storage::disk::sim::SimDisk;
 use streamkeeper_storage::disk::{Disk, OpenMode};
 

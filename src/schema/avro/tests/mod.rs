@@ -6,7 +6,7 @@ mod properties;
 mod records;
 mod schemas;
 
-use streamkeeper_protocol::schema::{Dependency, SchemaError};
+use streamkeeper_batch::schema::{Dependency, SchemaError};
 
 use super::AvroSchema;
 use crate::Language;

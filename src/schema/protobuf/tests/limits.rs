@@ -1,7 +1,7 @@
 //! Tests of the limits on depth and size. They run on a test thread's stack of 2 MiB.
 
 use prost_reflect::prost::encoding::bytes;
-use streamkeeper_protocol::schema::DEPENDENCIES_MAX;
+use streamkeeper_batch::schema::DEPENDENCIES_MAX;
 
 use super::super::decode::MESSAGE_DEPTH_MAX;
 use super::super::literal::OPTION_DEPTH_MAX;

@@ -8,8 +8,8 @@ use hyper::{Method, Request, StatusCode};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use streamkeeper_base::types::ErrorCode;
+use streamkeeper_batch::schema::{MEDIA_TYPE, RESPONSE_BYTES_MAX};
 use streamkeeper_client::http::Connection;
-use streamkeeper_protocol::schema::{MEDIA_TYPE, RESPONSE_BYTES_MAX};
 
 use super::WorkerError;
 use crate::torture::{Violation, ViolationKind};

@@ -6,12 +6,12 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use serde::Deserialize;
 use serde_json::json;
 use streamkeeper_base::types::float::overflows;
+use streamkeeper_batch::schema::wire::{KEY_HEADER, VALUE_HEADER};
 use streamkeeper_console::call::Call;
 use streamkeeper_console::serdes::{REGISTRY_IS_OFF, SchemaInput, Schemas};
 use streamkeeper_http::body::RECORDS_BYTES_MAX;
 use streamkeeper_http::responses::{HttpResult, ok};
 use streamkeeper_node::Unavailable;
-use streamkeeper_protocol::schema::wire::{KEY_HEADER, VALUE_HEADER};
 
 use crate::control::fixtures::produce::{append_records, check_name, rejection};
 use crate::control::fixtures::{Record, find_topic};

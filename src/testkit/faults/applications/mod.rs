@@ -13,7 +13,8 @@ use std::task::{Context, Poll};
 
 use futures_util::task::AtomicWaker;
 use parking_lot::Mutex;
-use streamkeeper_platform::net::{self, ListenSocket};
+use streamkeeper_broker::ListenSocket;
+use streamkeeper_broker::listen::{BACKLOG_MAX, listen};
 use streamkeeper_platform::system::has_descendant_at_port;
 use tokio::net::TcpStream;
 use tokio::time::Instant;
@@ -51,7 +52,7 @@ impl Applications {
         restarts_on_failure: bool,
     ) -> Result<(u64, String), String> {
         let cannot_listen = |error| format!("cannot listen on {HOST} for the application: {error}");
-        let socket = net::listen(HOST, 0).await.map_err(cannot_listen)?;
+        let socket = listen(HOST, 0).await.map_err(cannot_listen)?;
         let port = socket.local_addr().map_err(cannot_listen)?.port();
         let application = Application::new(name, port, supervisor_pid, restarts_on_failure);
 
@@ -63,7 +64,7 @@ impl Applications {
         }
         entries.last_id += 1;
         let id = entries.last_id;
-        entries.open.insert(id, (Arc::new(application), Arc::new(ListenSocket::new(socket, net::BACKLOG_MAX))));
+        entries.open.insert(id, (Arc::new(application), Arc::new(ListenSocket::new(socket, BACKLOG_MAX))));
         self.acceptor.wake();
         Ok((id, format!("{HOST}:{port}")))
     }

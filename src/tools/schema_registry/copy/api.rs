@@ -6,7 +6,7 @@ use hyper::Method;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use streamkeeper_protocol::schema::wire::SchemaKey;
+use streamkeeper_batch::schema::wire::SchemaKey;
 
 use super::version::Version;
 use super::{Result, VersionName, describe};

@@ -2,10 +2,11 @@
 
 use std::fs;
 
+use streamkeeper_base::config::NewTopic;
+use streamkeeper_base::host::host_name;
+use streamkeeper_base::types::CollectMap;
+
 use super::*;
-use crate::config::NewTopic;
-use crate::host::host_name;
-use crate::types::CollectMap;
 
 /// Reads `environment`, a `|`-separated list of `NAME=VALUE` without the `KAFKA_` prefix. Also returns the unused
 /// variables.

@@ -4,8 +4,9 @@
 
 use std::{fs, io};
 
+use streamkeeper_base::config::{Config, ConfigError, JAAS_FILE, Listener, list_elements, unicode_text};
+
 use super::ImageSettings;
-use crate::config::{Config, ConfigError, JAAS_FILE, Listener, list_elements, unicode_text};
 
 /// Prefixes of the image's own variables, none of which maps directly to a Kafka setting.
 const PREFIXES: &[&str] = &[

@@ -1,8 +1,8 @@
 //! Reads settings from environment variables with the naming rules of Kafka's container images, so that existing
 //! container configurations work unchanged.
 
-use super::properties::{last_setting, parse_value};
-use super::{JAAS_FILE, Setting, parse_address};
+use streamkeeper_base::config::{JAAS_FILE, Setting, last_setting, parse_address, parse_value};
+use streamkeeper_security::jaas::jaas_file;
 
 /// Prefixes of variables that configure Kafka's start scripts or the JVM, not the broker.
 const IGNORED_PREFIXES: &[&str] = &[
@@ -49,13 +49,6 @@ pub fn environment_settings(variables: impl IntoIterator<Item = (String, String)
     // The order of environment variables is unspecified, so sort them for a deterministic result.
     settings.sort_by(|left, right| left.place.cmp(&right.place));
     settings
-}
-
-/// Extracts the path of the JAAS file from JVM options.
-pub fn jaas_file(options: &str) -> Option<String> {
-    let (_, rest) = options.rsplit_once(&format!("-D{JAAS_FILE}="))?;
-    let path = rest.split_whitespace().next()?;
-    Some(path.trim_matches(['"', '\'']).to_owned())
 }
 
 /// A container's defaults for the listeners and the HTTP address, where `settings` does not set them.
@@ -112,8 +105,9 @@ fn key(variable: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_base::config::Config;
+
     use super::*;
-    use crate::config::Config;
 
     fn setting(key: &str, value: &str, place: &str) -> Setting {
         Setting { key: key.to_owned(), value: value.to_owned(), place: place.to_owned() }

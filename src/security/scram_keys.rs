@@ -3,8 +3,7 @@
 use std::num::NonZeroU32;
 
 use ring::{digest, hmac, pbkdf2};
-
-use super::{ScramCredential, ScramMechanism};
+use streamkeeper_base::types::{ScramCredential, ScramMechanism};
 
 fn algorithms(mechanism: ScramMechanism) -> (hmac::Algorithm, pbkdf2::Algorithm) {
     match mechanism {

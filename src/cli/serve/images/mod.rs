@@ -8,32 +8,32 @@ mod wurstmeister;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use super::properties::last_setting;
-use super::{Address, Config, ConfigError, Setting, container_listeners, environment_settings, list_elements};
+use streamkeeper_base::config::{Address, Config, ConfigError, Setting, last_setting, list_elements};
+use streamkeeper_embed::{container_listeners, environment_settings};
 
 /// Environment variables by name.
-pub type Variables = BTreeMap<String, String>;
+pub(super) type Variables = BTreeMap<String, String>;
 
 /// Settings that cannot be empty although their type allows it.
 const NEVER_EMPTY: [&str; 3] = ["broker.id", "cluster.id", "listener.security.protocol.map"];
 
 /// The inputs from which a container's settings are derived.
-pub struct ImageSettings<'a> {
-    pub variables: Variables,
+pub(super) struct ImageSettings<'a> {
+    pub(super) variables: Variables,
     /// The settings collected so far. Derived settings are appended here.
-    pub settings: &'a mut Vec<Setting>,
+    pub(super) settings: &'a mut Vec<Setting>,
     /// Command-line overrides, which are read but never changed.
-    pub overrides: &'a [(String, String)],
+    pub(super) overrides: &'a [(String, String)],
     /// The address of `--listen`, which replaces all listeners.
-    pub listen: Option<&'a Address>,
+    pub(super) listen: Option<&'a Address>,
     /// The root of the file system in which mounted files are looked up.
-    pub root: &'a Path,
+    pub(super) root: &'a Path,
 }
 
 impl ImageSettings<'_> {
     /// Appends the derived settings. Returns the names of image-specific variables that have no effect in this
     /// configuration.
-    pub fn apply(mut self) -> Result<Vec<String>, ConfigError> {
+    pub(super) fn apply(mut self) -> Result<Vec<String>, ConfigError> {
         let mut image_variables = Variables::new();
         for (name, value) in std::mem::take(&mut self.variables) {
             if bitnami::is_variable(&name) || wurstmeister::is_variable(&name, &value) {

@@ -5,10 +5,10 @@ use std::net::SocketAddr;
 use std::task::{Context, Poll};
 
 use parking_lot::Mutex;
+use streamkeeper_platform::net;
 use tokio::net::{TcpListener, TcpStream};
 
-use super::listen::listen_with_backlog;
-use super::sockets;
+use crate::listen::listen_with_backlog;
 
 #[derive(Debug)]
 pub struct ListenSocket {
@@ -32,7 +32,7 @@ impl ListenSocket {
         let address = listener.local_addr()?;
         drop(listener);
         // This keeps the system from giving the port to another program.
-        let placeholder = sockets::bind(address)?;
+        let placeholder = net::bind(address)?;
         downtime.await;
         drop(placeholder);
         let listener = listen_with_backlog(&address.ip().to_string(), address.port(), self.backlog).await?;

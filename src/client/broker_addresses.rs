@@ -1,11 +1,14 @@
 //! The broker addresses in responses, which a proxy replaces with its own.
 
-use crate::{Response, StrBytes};
+use streamkeeper_protocol::{Response, StrBytes};
 
 /// A broker's address in a response.
 pub struct BrokerAddress<'a> {
+    /// The node id.
     pub id: i32,
+    /// The advertised host.
     pub host: &'a mut StrBytes,
+    /// The advertised port.
     pub port: &'a mut i32,
 }
 

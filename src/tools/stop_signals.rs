@@ -3,9 +3,8 @@
 use std::io;
 
 use futures_util::future::OptionFuture;
+use streamkeeper_platform::signals::{Signal, SignalKind, is_hangup_ignored, signal};
 use tokio::sync::oneshot;
-
-use crate::signals::{Signal, SignalKind, is_hangup_ignored, signal};
 
 /// Returns `None` if the process ignores SIGHUP, as under `nohup`, because a handler would undo `nohup`. Also returns
 /// `None` if it is unknown whether SIGHUP is ignored.

@@ -1,8 +1,9 @@
 //! Support for the variables of `wurstmeister/kafka`: host and port settings that predate `listeners`, and its topic
 //! list.
 
+use streamkeeper_base::config::{Address, ConfigError};
+
 use super::ImageSettings;
-use crate::config::{Address, ConfigError};
 
 const HOST: &str = "KAFKA_HOST_NAME";
 const PORT: &str = "KAFKA_PORT";

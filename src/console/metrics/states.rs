@@ -14,7 +14,7 @@ pub enum StateNames {
 const LABEL: &str = "state=\"";
 
 /// Rewrites the `state` labels in `text` to the given style.
-pub(super) fn with_names(text: &str, names: StateNames) -> String {
+pub fn with_names(text: &str, names: StateNames) -> String {
     if names == StateNames::SnakeCase {
         return text.to_owned();
     }

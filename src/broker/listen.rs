@@ -13,9 +13,8 @@ use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
+use streamkeeper_platform::{Os, net};
 use tokio::net::{TcpListener, TcpStream};
-
-use super::{Os, sockets};
 
 const ANY_V4: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 const ANY_V6: IpAddr = IpAddr::V6(Ipv6Addr::UNSPECIFIED);
@@ -36,7 +35,7 @@ pub async fn listen(host: &str, port: u16) -> io::Result<TcpListener> {
 
 /// Like [`listen`], but the system queues only about `backlog` connections until they are accepted.
 pub async fn listen_with_backlog(host: &str, port: u16, backlog: u32) -> io::Result<TcpListener> {
-    listen_on_first(&sockets::resolve((host, port)).await?, backlog).await
+    listen_on_first(&net::resolve((host, port)).await?, backlog).await
 }
 
 async fn listen_on_first(addresses: &[SocketAddr], backlog: u32) -> io::Result<TcpListener> {
@@ -46,7 +45,7 @@ async fn listen_on_first(addresses: &[SocketAddr], backlog: u32) -> io::Result<T
             let message = format!("address in use: another program listens on an address that overlaps with {address}");
             return Err(io::Error::new(ErrorKind::AddrInUse, message));
         }
-        if let Err(error) = sockets::bind(address)
+        if let Err(error) = net::bind(address)
             && error.kind() == ErrorKind::AddrInUse
         {
             return Err(error);
@@ -55,7 +54,7 @@ async fn listen_on_first(addresses: &[SocketAddr], backlog: u32) -> io::Result<T
 
     let mut last_error = io::Error::new(ErrorKind::InvalidInput, "the host has no address");
     for &address in addresses {
-        match sockets::bind(address).and_then(|socket| socket.listen(backlog)) {
+        match net::bind(address).and_then(|socket| socket.listen(backlog)) {
             Ok(listener) => return Ok(listener),
             Err(error) => last_error = error,
         }
@@ -78,7 +77,7 @@ impl Port for SystemPort {
     fn is_taken(&self, ip: IpAddr) -> bool {
         // Windows denies access if the owner is another user or has asked for exclusive use.
         let is_conflict = |error: io::Error| matches!(error.kind(), ErrorKind::AddrInUse | ErrorKind::PermissionDenied);
-        sockets::bind(SocketAddr::new(ip, self.0)).is_err_and(is_conflict)
+        net::bind(SocketAddr::new(ip, self.0)).is_err_and(is_conflict)
     }
 
     async fn is_served(&self, loopback: IpAddr) -> bool {
