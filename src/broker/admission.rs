@@ -16,12 +16,10 @@ use std::time::Duration;
 
 use streamkeeper_base::types::IS_CHECKED_BUILD;
 use streamkeeper_platform::budget::{Budget, Flow, Lane, Purpose, Reservation};
-use streamkeeper_protocol::ApiKey;
-use streamkeeper_protocol::apis::Payload;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::dispatch;
+use super::cost::{PRODUCE_COPIES, RequestCost, WORST_COST_RATIO};
 use super::frames::FramePrefix;
 
 /// The maximum number of bytes of a frame that are read without a reservation.
@@ -32,18 +30,6 @@ const UNRESERVED_COST_BYTES: usize = 64 * 1024;
 const WHOLE_FRAME_AFTER_BYTES: usize = 1024;
 /// A partial frame's buffer grows by this factor.
 const GROWTH_FACTOR: usize = 4;
-/// A Produce request is in memory twice: as the frame and as the copy of its batches.
-pub(super) const PRODUCE_COPIES: usize = 2;
-/// Handling a request takes this multiple of its decoded size. This covers the request, the handler's lists, the
-/// records and the response.
-const WORKING_FACTOR: usize = 4;
-/// The working factor for Produce. It is higher because each partition also becomes a runtime input and a journal
-/// entry.
-const PRODUCE_WORKING_FACTOR: usize = 8;
-/// The minimum cost of a list element. A partition number decodes to 4 bytes, but its response entry is far larger.
-const ELEMENT_BYTES_MIN: usize = 32;
-/// The cost per byte of a frame that consists entirely of tiny list elements.
-const WORST_COST_RATIO: usize = 400;
 /// The minimum memory reserved for a listing: a response whose size cannot be predicted from the request. This
 /// reservation limits how many listings are built at once. It is capped at the headroom of the request pool.
 const LISTING_BYTES: usize = 4 * 1024 * 1024;
@@ -54,36 +40,6 @@ const PROGRESS_TIME: Duration = Duration::from_secs(30);
 const PRODUCE_WEIGHT: usize = 0;
 /// How long a transfer may hold memory of a crowded pool before it counts as slow.
 pub(super) const PATIENCE: Duration = Duration::from_millis(100);
-
-/// The memory that a fully received request needs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct MemoryCost {
-    /// The bytes to reserve from the produce pool.
-    produce: usize,
-    /// The bytes to reserve from the request pool.
-    request: usize,
-    is_listing: bool,
-}
-
-impl MemoryCost {
-    pub(super) fn of(api: ApiKey, frame_bytes: usize, decoded_bytes: usize, elements: usize) -> Self {
-        let decoded_bytes = decoded_bytes.max(elements.saturating_mul(ELEMENT_BYTES_MIN));
-        // JoinGroup and SyncGroup responses have stored metadata, and a CreateTopics response has all configs.
-        let is_listing = api.payload() == Payload::Listing || dispatch::is_parked(api) || api == ApiKey::CreateTopics;
-        if api == ApiKey::Produce {
-            let produce = frame_bytes.saturating_mul(PRODUCE_COPIES);
-            let request = decoded_bytes.saturating_mul(PRODUCE_WORKING_FACTOR);
-            return Self { produce, request, is_listing };
-        }
-        let request = decoded_bytes.saturating_mul(WORKING_FACTOR).saturating_add(frame_bytes);
-        Self { produce: 0, request, is_listing }
-    }
-
-    /// The larger of the two reservations.
-    pub(super) fn largest(self) -> usize {
-        self.produce.max(self.request)
-    }
-}
 
 /// The memory reserved for one admitted request. The runtime also holds a reference to the reservations until the
 /// request's changes are written, even if the client has disconnected by then.
@@ -196,7 +152,7 @@ impl Admission {
         &mut self,
         flow: Flow,
         frame: &FramePrefix,
-        cost: Option<MemoryCost>,
+        cost: Option<RequestCost>,
     ) -> Result<(), Blocked> {
         assert!(!IS_CHECKED_BUILD || self.whole.is_none(), "a frame never waits on a pool in which it holds memory");
         let (purpose, bytes) = if frame.is_produce() {
@@ -204,7 +160,7 @@ impl Admission {
         } else {
             let capacity = self.budget.pool(Purpose::Request).capacity();
             let worst_case_bytes = frame.len.saturating_mul(WORST_COST_RATIO).min(capacity).max(frame.len);
-            (Purpose::Request, cost.map_or(worst_case_bytes, |cost| cost.request))
+            (Purpose::Request, cost.map_or(worst_case_bytes, |cost| cost.request_bytes))
         };
         let lane = self.budget.pool(purpose).lane_of(bytes);
         let weight = || if frame.is_produce() { PRODUCE_WEIGHT } else { bytes };
@@ -217,7 +173,7 @@ impl Admission {
     pub(super) async fn admit(
         &mut self,
         flow: Flow,
-        cost: MemoryCost,
+        cost: RequestCost,
         listing_bytes: impl FnOnce() -> usize,
         mode: ReserveMode,
     ) -> Result<RequestMemory, Blocked> {
@@ -229,17 +185,19 @@ impl Admission {
         }
         self.pause_deadline();
         let (mut produce, mut request) = (None, self.whole.take());
-        if cost.produce > 0 {
-            let lane = self.budget.pool(Purpose::Produce).lane_of(cost.produce);
+        if cost.produce_bytes > 0 {
+            let lane = self.budget.pool(Purpose::Produce).lane_of(cost.produce_bytes);
             produce = match request.take() {
                 Some(whole) => Some(whole),
-                None => Some(self.reserve(flow, Purpose::Produce, lane, cost.produce, || PRODUCE_WEIGHT, mode).await?),
+                None => {
+                    Some(self.reserve(flow, Purpose::Produce, lane, cost.produce_bytes, || PRODUCE_WEIGHT, mode).await?)
+                }
             };
         }
 
         let pool = self.budget.pool(Purpose::Request);
         let bytes_min = if cost.is_listing { LISTING_BYTES.min(pool.headroom()) } else { 0 };
-        let bytes = cost.request.max(bytes_min);
+        let bytes = cost.request_bytes.max(bytes_min);
         let mut unreserved_bytes = 0;
         if let Some(request) = &mut request {
             request.resize(bytes);
@@ -247,9 +205,10 @@ impl Admission {
             unreserved_bytes = bytes;
         } else {
             // A listing's lane depends on its request, so that Metadata does not queue behind large requests.
-            let weight = || cost.request.saturating_add(listing_bytes());
-            request =
-                Some(self.reserve(flow, Purpose::Request, pool.lane_of(cost.request), bytes, weight, mode).await?);
+            let weight = || cost.request_bytes.saturating_add(listing_bytes());
+            request = Some(
+                self.reserve(flow, Purpose::Request, pool.lane_of(cost.request_bytes), bytes, weight, mode).await?,
+            );
         }
         self.unreserved_bytes += unreserved_bytes;
         self.release_partial();

@@ -45,7 +45,6 @@ mod registry;
 mod rejection_log;
 mod share_connection;
 pub mod spool;
-mod state_cost;
 #[cfg(any(test, feature = "test-support"))]
 pub mod testing;
 mod throttle;

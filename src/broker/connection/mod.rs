@@ -42,18 +42,17 @@ use tokio::time::{Instant, Sleep};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 use self::output::Output;
-use super::admission::{
-    Admission, Blocked, MemoryCost, PATIENCE, PRODUCE_COPIES, RequestMemory, ReserveMode, UNRESERVED_FRAME_BYTES,
-};
+use super::admission::{Admission, Blocked, PATIENCE, RequestMemory, ReserveMode, UNRESERVED_FRAME_BYTES};
 use super::authentication::SaslSession;
 use super::close_reason::CloseReason;
 use super::context::Context;
+use super::cost::{self, PRODUCE_COPIES, RequestCost};
 use super::frames::{FrameBuffer, FramePrefix};
 use super::handlers::api_versions;
 use super::offload::{self, LONG_COST};
 use super::registry::Registration;
 use super::throttle::Throttle;
-use super::{cost, dispatch, member_size, rejection_log, state_cost, unavailable};
+use super::{dispatch, member_size, rejection_log, unavailable};
 use crate::hook::{ConnectionHook, CutOff, OutcomeObserver};
 use intercepted::InterceptedRequest;
 
@@ -130,10 +129,7 @@ struct Received {
     api: ApiKey,
     header: Header,
     body: Bytes,
-    frame_bytes: usize,
-    /// The number of list elements.
-    elements: usize,
-    cost: MemoryCost,
+    cost: RequestCost,
 }
 
 /// An event that wakes the connection's loop.
@@ -312,8 +308,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
         if self.received.is_none() {
             self.receive().await?;
         }
-        let Some(Received { api, header, body, elements, cost, .. }) = &self.received else { return Ok(false) };
-        let listing_bytes = || state_cost::listing_bytes(&self.context, *api, header.version, body, *elements);
+        let Some(Received { api, header, body, cost }) = &self.received else { return Ok(false) };
+        let listing_bytes = || cost::listing_bytes(&self.context, *api, header.version, body, cost.elements);
         let memory = self.admission.admit(self.flow(api.code()), *cost, listing_bytes, self.reserve_mode()).await?;
         let received = self.received.take().expect("the admitted request is still stored");
         if let Some(newest) = self.in_flight.back() {
@@ -378,12 +374,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
             // The body of an unsupported version is never decoded.
             (0, 0)
         };
-        let cost = MemoryCost::of(api, frame.len(), decoded_bytes, elements);
+        let cost = RequestCost::of(api, frame.len(), decoded_bytes, elements);
         let bytes_max = self.context.handle().memory().operation_bytes_max();
-        if cost.largest() > bytes_max {
+        if cost.largest_reservation() > bytes_max {
             return Err(CloseReason::OutOfMemory { api, max: bytes_max });
         }
-        Ok(Received { api, header, body, frame_bytes: frame.len(), elements, cost })
+        Ok(Received { api, header, body, cost })
     }
 
     const fn flow(&self, api_key: i16) -> Flow {
@@ -422,7 +418,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
     }
 
     async fn start(&mut self, received: Received, mut memory: RequestMemory) -> Result<(), WireError> {
-        let Received { api, header, mut body, frame_bytes, elements, .. } = received;
+        let Received { api, header, mut body, cost: RequestCost { frame_bytes, elements, .. } } = received;
         self.context.version = header.version;
         self.context.frame_bytes = frame_bytes;
         self.context.commit_habits.add(api, self.last_activity);
@@ -575,7 +571,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
     ) -> Result<Work, WireError> {
         let busy = self.throttle.busy.start();
         let decoded = decode()?;
-        let cost = state_cost::of(&self.context, &decoded);
+        let cost = cost::of_state(&self.context, &decoded);
         // The wait for a thread does not count against the client's quota.
         drop(busy);
         request.is_long |= cost > LONG_COST;
@@ -595,7 +591,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
     ) -> Result<Option<Work>, WireError> {
         let _busy = self.throttle.busy.start();
         let decoded = decode()?;
-        if bulk.is_none() && state_cost::is_bulk(&decoded, request.elements) {
+        if bulk.is_none() && cost::is_bulk(&decoded, request.elements) {
             let Some(free) = self.context.handle().turns().try_take_bulk() else { return Ok(None) };
             bulk = Some(free);
         }

@@ -10,7 +10,8 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 use tokio::time::Instant;
 
 use super::Connection;
-use crate::admission::{Blocked, MemoryCost, ReserveMode, UNRESERVED_FRAME_BYTES};
+use crate::admission::{Blocked, ReserveMode, UNRESERVED_FRAME_BYTES};
+use crate::cost::RequestCost;
 use crate::frames::FramePrefix;
 use crate::{offload, spool};
 
@@ -56,7 +57,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
 
     /// Reads a complete frame just to find the memory that it needs. Returns `None` if the frame is invalid, too large for
     /// that, or a Produce request, whose size is enough.
-    async fn cost_of_spooled(&mut self, prefix: &FramePrefix) -> Option<MemoryCost> {
+    async fn cost_of_spooled(&mut self, prefix: &FramePrefix) -> Option<RequestCost> {
         if prefix.is_produce() || prefix.len > PREVIEW_BYTES_MAX {
             return None;
         }

@@ -77,7 +77,7 @@ async fn finish(client: &mut Client<DuplexStream>, threads: impl Sized) -> (Resp
 
 async fn is_long(fixture: &Fixture, request: impl Into<Request>, version: i16) -> bool {
     let request = request.into();
-    let estimate = state_cost::of(&fixture.context(version), &request);
+    let estimate = cost::of_state(&fixture.context(version), &request);
     let threads = fixture.shared.offload.occupy().await;
     let mut client = fixture.connect_with_offload();
     client.submit(request, version).await.unwrap();
