@@ -59,8 +59,8 @@ pub(crate) use recovery::rewrite::rewrite;
 pub use streamkeeper_runtime::close_notice::next_connection_id;
 pub use streamkeeper_runtime::disk_space::{DiskMonitor, default_floor_bytes};
 pub use streamkeeper_runtime::{
-    BulkTurn, BusyTime, Durability, Expiry, Loaded, OpenError, Options, RequestKind, Status, Turn, Unavailable,
-    blocking, history, metrics,
+    BusyTime, Durability, Expiry, Loaded, OpenError, Options, RequestKind, Status, Turn, Unavailable, blocking,
+    history, metrics,
 };
 pub use successor::PredecessorState;
 

@@ -63,7 +63,7 @@ impl Inbox {
 
 impl PendingInput {
     fn taken(submission: Submission<Cluster>) -> Self {
-        Self(Submission { turn: submission.turn.map(crate::Turn::released), bulk: None, ..submission })
+        Self(Submission { turn: submission.turn.map(crate::Turn::released), ..submission })
     }
 
     pub fn input(&self) -> &Input {

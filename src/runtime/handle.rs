@@ -23,7 +23,7 @@ use super::commit::logs::Update;
 use super::disk_space::{DiskMonitor, LowDiskSpace};
 use super::engine::inputs::Outcome;
 use super::history::History;
-use super::turn::{BulkTurn, Turn, Turns};
+use super::turn::{Turn, Turns};
 use super::{BusyTime, Call, Durability, Expiry, Extension, Input, Reply, Status, Unavailable};
 
 /// An input and the channel for its reply.
@@ -35,13 +35,12 @@ pub struct Submission<X: Extension> {
     /// The request's memory reservations, released when the input has been decided and its changes are written.
     pub memory: Vec<Arc<Reservation>>,
     pub turn: Option<Turn>,
-    pub bulk: Option<BulkTurn>,
 }
 
 impl<X: Extension> Submission<X> {
     /// An input without a caller, which holds and measures nothing.
     pub fn of(input: Input<X>) -> Self {
-        Self { input, caller: None, busy: BusyTime::default(), memory: Vec::new(), turn: None, bulk: None }
+        Self { input, caller: None, busy: BusyTime::default(), memory: Vec::new(), turn: None }
     }
 }
 
@@ -87,14 +86,7 @@ impl<X: Extension> Handle<X> {
     /// [`Unavailable`] if the runtime has stopped.
     pub async fn reserve(&self) -> Result<Slot<X>, Unavailable> {
         let permit = self.shared.inbox.clone().reserve_owned().await.map_err(|_| self.stop_reason())?;
-        Ok(Slot {
-            permit,
-            busy: BusyTime::default(),
-            memory: Vec::new(),
-            turn: None,
-            bulk: None,
-            shared: Arc::clone(&self.shared),
-        })
+        Ok(Slot { permit, busy: BusyTime::default(), memory: Vec::new(), turn: None, shared: Arc::clone(&self.shared) })
     }
 
     pub fn turns(&self) -> &Turns {
@@ -247,7 +239,6 @@ pub struct Slot<X: Extension> {
     busy: BusyTime,
     memory: Vec<Arc<Reservation>>,
     turn: Option<Turn>,
-    bulk: Option<BulkTurn>,
     shared: Arc<Shared<X>>,
 }
 
@@ -257,9 +248,9 @@ impl<X: Extension> Slot<X> {
         Self { busy: busy.clone(), ..self }
     }
 
-    /// Passes a request's turns to the sequencer.
-    pub fn in_turn(self, turn: Option<Turn>, bulk: Option<BulkTurn>) -> Self {
-        Self { turn, bulk, ..self }
+    /// Passes a request's turn to the sequencer.
+    pub fn in_turn(self, turn: Option<Turn>) -> Self {
+        Self { turn, ..self }
     }
 
     /// Keeps the request's memory reserved until it has been decided and its changes are written.
@@ -276,7 +267,7 @@ impl<X: Extension> Slot<X> {
     /// Submits one input without waiting.
     pub fn call<T>(self, build: impl FnOnce(ReplyTo) -> Call<X, T>) -> Pending<X, T> {
         let (submission, pending) = self.shared.submission(&self.busy, build);
-        self.permit.send(vec![Submission { memory: self.memory, turn: self.turn, bulk: self.bulk, ..submission }]);
+        self.permit.send(vec![Submission { memory: self.memory, turn: self.turn, ..submission }]);
         pending
     }
 
@@ -291,7 +282,6 @@ impl<X: Extension> Slot<X> {
         if let Some(last) = submissions.last_mut() {
             last.memory = self.memory;
             last.turn = self.turn.map(|turn| turn.of_inputs(pending.len()));
-            last.bulk = self.bulk;
         }
         self.permit.send(submissions);
         pending
@@ -303,7 +293,6 @@ impl<X: Extension> Slot<X> {
             busy: self.busy,
             memory: self.memory,
             turn: self.turn,
-            bulk: self.bulk,
             ..Submission::of(input)
         }]);
     }

@@ -69,4 +69,4 @@ pub use failures::{Failure, OpenError, Status, Unavailable};
 pub use handle::{Handle, Pending, Slot};
 pub use lifecycle::{LoadedRuntime, OpenedRuntime, Runtime};
 pub use options::{Durability, Loaded, Options};
-pub use turn::{BulkTurn, RequestKind, Turn};
+pub use turn::{RequestKind, Turn};

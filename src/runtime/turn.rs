@@ -2,6 +2,9 @@
 //!
 //! A request is expected to take as long as earlier ones of its kind have. A slow one first waits for a turn, in a queue
 //! that is fair by that time.
+//!
+//! A *bulk* request may change so much that the next checkpoint takes seconds. Another one would then reach the limit on
+//! changes, at which all requests wait. So only one turn at a time is a bulk turn.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
@@ -23,13 +26,15 @@ const WEIGHT_PER_US: usize = WEIGHT_MIN / SLOW_US;
 /// Kinds share this many measurements. A collision only makes an estimate wrong.
 const MEASUREMENTS: usize = 1 << 13;
 
-/// What is known about a request before it is decoded.
+/// What is known about a request before it is queued.
 #[derive(Clone, Copy, Debug)]
 pub struct RequestKind {
     pub api: ApiKey,
     /// The number of list elements. Each counts as at least a microsecond.
     pub elements: usize,
     pub connection: ConnectionId,
+    /// Only the decoded request shows this. See [`Turns::try_make_bulk`].
+    pub is_bulk: bool,
 }
 
 impl RequestKind {
@@ -80,6 +85,8 @@ impl Measurements {
 pub struct Turn {
     /// `None` for a fast request.
     permit: Option<Reservation>,
+    /// The sequencer takes this from a bulk turn, and keeps it while the checkpoints are behind.
+    pub(super) bulk_permit: Option<Reservation>,
     waits_for_writes: bool,
     measurements: Arc<Measurements>,
     indexes: [usize; 2],
@@ -108,14 +115,8 @@ impl Turn {
 
     #[cfg(any(test, feature = "test-support"))]
     pub fn released(self) -> Self {
-        Self { permit: None, ..self }
+        Self { permit: None, bulk_permit: None, ..self }
     }
-}
-
-/// The right to queue a request that may change so much that the next checkpoint takes seconds. The sequencer keeps it while
-/// the checkpoints are behind. Another such request would then reach the limit on changes, at which all requests wait.
-pub struct BulkTurn {
-    _permit: Reservation,
 }
 
 pub struct Turns {
@@ -137,27 +138,29 @@ impl Default for Turns {
 }
 
 impl Turns {
-    /// Waits if the request is expected to be slow. The caller must not hold a slot.
+    /// Waits if the request is expected to be slow, or is a bulk request. The caller must not hold a slot.
     pub async fn take(&self, kind: RequestKind, flow: Flow) -> Turn {
+        // The waits are boxed, because every connection would otherwise have to store their futures.
+        let mut bulk_permit = None;
+        if kind.is_bulk {
+            bulk_permit = Some(Box::pin(self.bulk.reserve_for(flow, Lane::Large, 1, 1)).await);
+        }
         let (indexes, waits_for_writes) = (kind.indexes(), kind.waits_for_writes());
         let time_us = self.measurements.expected_us(indexes).max(kind.elements);
         let mut permit = None;
         if time_us > SLOW_US {
             let pool = if waits_for_writes { &self.writes } else { &self.others };
             let weight = time_us.saturating_mul(WEIGHT_PER_US);
-            // Boxed, because every connection would otherwise have to store this future.
             permit = Some(Box::pin(pool.reserve_for(flow, Lane::Large, weight, weight)).await);
         }
-        Turn { permit, waits_for_writes, measurements: Arc::clone(&self.measurements), indexes, input_count: 1 }
+        let measurements = Arc::clone(&self.measurements);
+        Turn { permit, bulk_permit, waits_for_writes, measurements, indexes, input_count: 1 }
     }
 
-    /// The caller must hold neither a slot nor a [`Turn`].
-    pub async fn take_bulk(&self, flow: Flow) -> BulkTurn {
-        BulkTurn { _permit: self.bulk.reserve_for(flow, Lane::Large, 1, 1).await }
-    }
-
-    pub fn try_take_bulk(&self) -> Option<BulkTurn> {
-        self.bulk.try_reserve_in(Lane::Large, 1).map(|permit| BulkTurn { _permit: permit })
+    /// Makes `turn` a bulk turn, if that needs no wait. Otherwise the caller must drop it and take another.
+    pub fn try_make_bulk(&self, turn: &mut Turn) -> bool {
+        turn.bulk_permit = turn.bulk_permit.take().or_else(|| self.bulk.try_reserve_in(Lane::Large, 1));
+        turn.bulk_permit.is_some()
     }
 }
 
@@ -169,7 +172,8 @@ mod tests {
     fn shorter_of_the_last_two_times_counts_for_similar_requests_and_for_the_connection() {
         let turns = Turns::default();
         let kind = |elements, connection| {
-            RequestKind { api: ApiKey::OffsetCommit, elements, connection: ConnectionId(connection) }.indexes()
+            RequestKind { api: ApiKey::OffsetCommit, elements, connection: ConnectionId(connection), is_bulk: false }
+                .indexes()
         };
         let after = |time_us, connection| {
             turns.measurements.record(kind(4, connection), Duration::from_micros(time_us));

@@ -31,7 +31,7 @@ use futures_util::FutureExt;
 use futures_util::future::OptionFuture;
 use streamkeeper_node::metrics::{RequestMetrics, RequestTimer};
 use streamkeeper_node::work::{Outcome, Work};
-use streamkeeper_node::{BulkTurn, CloseNotice, Input, RequestKind, Slot, Turn};
+use streamkeeper_node::{CloseNotice, Input, RequestKind, Slot, Turn};
 use streamkeeper_platform::budget::{Flow, Pool, Purpose};
 use streamkeeper_protocol::apis::Header;
 use streamkeeper_protocol::errors::error_names;
@@ -521,8 +521,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
             return self.start_directly(request, decode).await;
         }
         let flow = self.flow(request.api.code());
-        let kind = RequestKind { api: request.api, elements: request.elements, connection: self.context.connection };
-        let (mut slow_turn, mut bulk) = (None, None);
+        let Starting { api, elements, .. } = *request;
+        let mut kind = RequestKind { api, elements, connection: self.context.connection, is_bulk: false };
+        let mut slow_turn = None;
         loop {
             // Slow work is validated one request at a time, and must not keep a turn meanwhile.
             let turn = match slow_turn {
@@ -533,8 +534,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
             let slot = match self.context.handle().reserve().await {
                 Ok(slot) => slot,
                 Err(cause) => {
-                    return unavailable::outcome(request.api, self.context.version, request.body, cause)
-                        .map(Work::Done);
+                    return unavailable::outcome(api, self.context.version, request.body, cause).map(Work::Done);
                 }
             };
             // Waiting for the slot puts the task back on the worker, so a long request must leave the worker again.
@@ -542,8 +542,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
                 offload::leave_worker().await;
             }
             self.context.may_be_slow = slow_turn.is_some();
-            let Some(work) = self.submit(request, &decode, slot, turn, bulk.take())? else {
-                bulk = Some(Box::pin(self.context.handle().turns().take_bulk(flow)).await);
+            let Some(work) = self.submit(request, &decode, slot, turn)? else {
+                kind.is_bulk = true;
                 continue;
             };
             slow_turn = None;
@@ -580,23 +580,23 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
         Ok(dispatch::start(&self.context, decoded))
     }
 
-    /// Returns `None` if the request has to wait for a [`BulkTurn`].
+    /// Returns `None` if the request has to wait for a bulk turn. Slow work has no turn, but is never a bulk request.
     fn submit(
         &self,
         request: &Starting<'_>,
         decode: impl Fn() -> Result<Request, WireError>,
         slot: Slot,
-        turn: Option<Turn>,
-        mut bulk: Option<BulkTurn>,
+        mut turn: Option<Turn>,
     ) -> Result<Option<Work>, WireError> {
         let _busy = self.throttle.busy.start();
         let decoded = decode()?;
-        if bulk.is_none() && cost::is_bulk(&decoded, request.elements) {
-            let Some(free) = self.context.handle().turns().try_take_bulk() else { return Ok(None) };
-            bulk = Some(free);
+        if cost::is_bulk(&decoded, request.elements)
+            && let Some(turn) = &mut turn
+            && !self.context.handle().turns().try_make_bulk(turn)
+        {
+            return Ok(None);
         }
-        let slot =
-            slot.in_turn(turn, bulk).holding(request.memory.produce.iter().chain(&request.memory.request).cloned());
+        let slot = slot.in_turn(turn).holding(request.memory.produce.iter().chain(&request.memory.request).cloned());
         Ok(Some(match member_size::reject_oversized(&self.context, &decoded, request.body.len()) {
             Some(rejection) => Work::respond(rejection),
             None => dispatch::submit(&self.context, decoded, slot.timed(&self.throttle.busy)),

@@ -7,12 +7,12 @@ use streamkeeper_protocol::messages::create_topics_request::CreatableTopic;
 use streamkeeper_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use streamkeeper_protocol::messages::{CreateTopicsRequest, OffsetCommitRequest};
 use streamkeeper_protocol::{ApiKey, Response, message};
-use streamkeeper_state::{coordinator, metadata};
+use streamkeeper_state::{ConnectionId, coordinator, metadata};
 
 use super::harness::Harness;
 use super::transactions::submit;
 use super::workload::context;
-use crate::{BulkTurn, Durability, Handle, Input, RequestKind, Turn};
+use crate::{Durability, Handle, Input, RequestKind, Turn};
 
 const PARTITIONS: i32 = 100;
 
@@ -22,7 +22,7 @@ async fn create_topic(handle: &Handle) {
     submit(handle, |to| Input::Metadata(metadata::Input::CreateTopics(context(to, 7, request)))).await;
 }
 
-async fn commit(handle: &Handle, group: &str, turn: Option<Turn>, bulk: Option<BulkTurn>) {
+async fn commit(handle: &Handle, group: &str, turn: Option<Turn>) {
     let partitions = (0..PARTITIONS).map(|index| message!(OffsetCommitRequestPartition { partition_index: index }));
     let topic = message!(OffsetCommitRequestTopic { name: "wide".into(), partitions: partitions.collect() });
     let request = message!(OffsetCommitRequest {
@@ -31,7 +31,7 @@ async fn commit(handle: &Handle, group: &str, turn: Option<Turn>, bulk: Option<B
         topics: vec![topic]
     });
     let input = |to| Input::Coordinator(coordinator::Input::OffsetCommit(context(to, 8, request)));
-    let response = handle.reserve().await.unwrap().in_turn(turn, bulk).submit(input).await;
+    let response = handle.reserve().await.unwrap().in_turn(turn).submit(input).await;
     let Ok(Response::OffsetCommit(response)) = response else { panic!() };
     assert_eq!(response.topics[0].partitions[0].error_code, 0);
 }
@@ -45,16 +45,22 @@ async fn only_bulk_requests_wait_for_the_checkpoint_of_a_large_one() {
     let handle = runtime.handle();
     let turns = handle.turns();
     create_topic(handle).await;
+    let take = |is_bulk| {
+        let kind = RequestKind { api: ApiKey::OffsetCommit, elements: 1, connection: ConnectionId(1), is_bulk };
+        turns.take(kind, Flow::default())
+    };
 
     let pause = harness.pause_checkpoints();
     for group in ["small", &"g".repeat(30_000)] {
-        commit(handle, group, None, Some(turns.try_take_bulk().expect("little has changed"))).await;
-        commit(handle, "healthy", None, None).await;
+        let mut turn = take(false).await;
+        assert!(turns.try_make_bulk(&mut turn), "little has changed");
+        commit(handle, group, Some(turn)).await;
+        commit(handle, "healthy", None).await;
     }
-    assert!(turns.try_take_bulk().is_none());
+    assert!(!turns.try_make_bulk(&mut take(false).await));
 
     drop(pause);
-    turns.take_bulk(Flow::default()).await;
+    assert!(turns.try_make_bulk(&mut take(true).await));
     runtime.stop().await.unwrap();
 }
 
@@ -66,13 +72,13 @@ async fn turn_of_a_write_lasts_until_it_is_written_and_does_not_hold_up_heartbea
     let turns = handle.turns();
     create_topic(handle).await;
     let take = |api| {
-        let kind = RequestKind { api, elements: 8_000, connection: streamkeeper_state::ConnectionId(1) };
+        let kind = RequestKind { api, elements: 8_000, connection: ConnectionId(1), is_bulk: false };
         Box::pin(turns.take(kind, Flow::default()))
     };
 
     let pause = handle.pause().await.unwrap();
-    let mut first = Box::pin(commit(handle, "first", Some(take(ApiKey::OffsetCommit).await), None));
-    let mut second = Box::pin(commit(handle, "second", Some(take(ApiKey::StreamsGroupHeartbeat).await), None));
+    let mut first = Box::pin(commit(handle, "first", Some(take(ApiKey::OffsetCommit).await)));
+    let mut second = Box::pin(commit(handle, "second", Some(take(ApiKey::StreamsGroupHeartbeat).await)));
     assert_eq!((poll_immediate(&mut first).await, poll_immediate(&mut second).await), (None, None));
     // This turn is free once the sequencer has decided both commits.
     take(ApiKey::StreamsGroupHeartbeat).await;

@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 use super::commit::CommitBatch;
 use super::disk_space::LowDiskSpace;
 use super::handle::Submission;
-use super::{Extension, Status, Turn};
+use super::{Extension, Status};
 use batching::Batcher;
 
 /// Maximum number of queued requests taken per pass.
@@ -86,9 +86,9 @@ impl<X: Extension> Sequencer<X> {
                 () = std::future::ready(()), if has_more => {}
             }
             let mut has_slow_request = false;
-            for last in requests.iter_mut().filter_map(|request| request.last_mut()) {
-                has_slow_request |= last.turn.as_ref().is_some_and(Turn::is_slow);
-                bulk = bulk.or_else(|| Some((last.bulk.take()?, None)));
+            for turn in requests.iter_mut().filter_map(|request| request.last_mut()?.turn.as_mut()) {
+                has_slow_request |= turn.is_slow();
+                bulk = bulk.or_else(|| Some((turn.bulk_permit.take()?, None)));
             }
             self.process_batch(&mut requests).await;
             bulk.take_if(|(_, lsn)| self.admits_next_bulk(lsn));
