@@ -31,7 +31,7 @@ use futures_util::FutureExt;
 use futures_util::future::OptionFuture;
 use streamkeeper_node::metrics::{RequestMetrics, RequestTimer};
 use streamkeeper_node::work::{Outcome, Work};
-use streamkeeper_node::{BulkTurn, CloseNotice, Input, RequestKind, Slot, Turn};
+use streamkeeper_node::{CloseNotice, Input, RequestKind, Slot, Turn};
 use streamkeeper_platform::budget::{Flow, Pool, Purpose};
 use streamkeeper_protocol::apis::Header;
 use streamkeeper_protocol::errors::error_names;
@@ -42,18 +42,17 @@ use tokio::time::{Instant, Sleep};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 use self::output::Output;
-use super::admission::{
-    Admission, Blocked, MemoryCost, PATIENCE, PRODUCE_COPIES, RequestMemory, ReserveMode, UNRESERVED_FRAME_BYTES,
-};
+use super::admission::{Admission, Blocked, PATIENCE, RequestMemory, ReserveMode, UNRESERVED_FRAME_BYTES};
 use super::authentication::SaslSession;
 use super::close_reason::CloseReason;
 use super::context::Context;
+use super::cost::{self, PRODUCE_COPIES, RequestCost};
 use super::frames::{FrameBuffer, FramePrefix};
 use super::handlers::api_versions;
 use super::offload::{self, LONG_COST};
 use super::registry::Registration;
 use super::throttle::Throttle;
-use super::{cost, dispatch, member_size, rejection_log, state_cost, unavailable};
+use super::{dispatch, member_size, rejection_log, unavailable};
 use crate::hook::{ConnectionHook, CutOff, OutcomeObserver};
 use intercepted::InterceptedRequest;
 
@@ -130,10 +129,7 @@ struct Received {
     api: ApiKey,
     header: Header,
     body: Bytes,
-    frame_bytes: usize,
-    /// The number of list elements.
-    elements: usize,
-    cost: MemoryCost,
+    cost: RequestCost,
 }
 
 /// An event that wakes the connection's loop.
@@ -312,8 +308,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
         if self.received.is_none() {
             self.receive().await?;
         }
-        let Some(Received { api, header, body, elements, cost, .. }) = &self.received else { return Ok(false) };
-        let listing_bytes = || state_cost::listing_bytes(&self.context, *api, header.version, body, *elements);
+        let Some(Received { api, header, body, cost }) = &self.received else { return Ok(false) };
+        let listing_bytes = || cost::listing_bytes(&self.context, *api, header.version, body, cost.elements);
         let memory = self.admission.admit(self.flow(api.code()), *cost, listing_bytes, self.reserve_mode()).await?;
         let received = self.received.take().expect("the admitted request is still stored");
         if let Some(newest) = self.in_flight.back() {
@@ -378,12 +374,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
             // The body of an unsupported version is never decoded.
             (0, 0)
         };
-        let cost = MemoryCost::of(api, frame.len(), decoded_bytes, elements);
+        let cost = RequestCost::of(api, frame.len(), decoded_bytes, elements);
         let bytes_max = self.context.handle().memory().operation_bytes_max();
-        if cost.largest() > bytes_max {
+        if cost.largest_reservation() > bytes_max {
             return Err(CloseReason::OutOfMemory { api, max: bytes_max });
         }
-        Ok(Received { api, header, body, frame_bytes: frame.len(), elements, cost })
+        Ok(Received { api, header, body, cost })
     }
 
     const fn flow(&self, api_key: i16) -> Flow {
@@ -422,7 +418,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
     }
 
     async fn start(&mut self, received: Received, mut memory: RequestMemory) -> Result<(), WireError> {
-        let Received { api, header, mut body, frame_bytes, elements, .. } = received;
+        let Received { api, header, mut body, cost: RequestCost { frame_bytes, elements, .. } } = received;
         self.context.version = header.version;
         self.context.frame_bytes = frame_bytes;
         self.context.commit_habits.add(api, self.last_activity);
@@ -525,8 +521,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
             return self.start_directly(request, decode).await;
         }
         let flow = self.flow(request.api.code());
-        let kind = RequestKind { api: request.api, elements: request.elements, connection: self.context.connection };
-        let (mut slow_turn, mut bulk) = (None, None);
+        let Starting { api, elements, .. } = *request;
+        let mut kind = RequestKind { api, elements, connection: self.context.connection, is_bulk: false };
+        let mut slow_turn = None;
         loop {
             // Slow work is validated one request at a time, and must not keep a turn meanwhile.
             let turn = match slow_turn {
@@ -537,8 +534,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
             let slot = match self.context.handle().reserve().await {
                 Ok(slot) => slot,
                 Err(cause) => {
-                    return unavailable::outcome(request.api, self.context.version, request.body, cause)
-                        .map(Work::Done);
+                    return unavailable::outcome(api, self.context.version, request.body, cause).map(Work::Done);
                 }
             };
             // Waiting for the slot puts the task back on the worker, so a long request must leave the worker again.
@@ -546,8 +542,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
                 offload::leave_worker().await;
             }
             self.context.may_be_slow = slow_turn.is_some();
-            let Some(work) = self.submit(request, &decode, slot, turn, bulk.take())? else {
-                bulk = Some(Box::pin(self.context.handle().turns().take_bulk(flow)).await);
+            let Some(work) = self.submit(request, &decode, slot, turn)? else {
+                kind.is_bulk = true;
                 continue;
             };
             slow_turn = None;
@@ -575,7 +571,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
     ) -> Result<Work, WireError> {
         let busy = self.throttle.busy.start();
         let decoded = decode()?;
-        let cost = state_cost::of(&self.context, &decoded);
+        let cost = cost::of_state(&self.context, &decoded);
         // The wait for a thread does not count against the client's quota.
         drop(busy);
         request.is_long |= cost > LONG_COST;
@@ -584,23 +580,23 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
         Ok(dispatch::start(&self.context, decoded))
     }
 
-    /// Returns `None` if the request has to wait for a [`BulkTurn`].
+    /// Returns `None` if the request has to wait for a bulk turn. Slow work has no turn, but is never a bulk request.
     fn submit(
         &self,
         request: &Starting<'_>,
         decode: impl Fn() -> Result<Request, WireError>,
         slot: Slot,
-        turn: Option<Turn>,
-        mut bulk: Option<BulkTurn>,
+        mut turn: Option<Turn>,
     ) -> Result<Option<Work>, WireError> {
         let _busy = self.throttle.busy.start();
         let decoded = decode()?;
-        if bulk.is_none() && state_cost::is_bulk(&decoded, request.elements) {
-            let Some(free) = self.context.handle().turns().try_take_bulk() else { return Ok(None) };
-            bulk = Some(free);
+        if cost::is_bulk(&decoded, request.elements)
+            && let Some(turn) = &mut turn
+            && !self.context.handle().turns().try_make_bulk(turn)
+        {
+            return Ok(None);
         }
-        let slot =
-            slot.in_turn(turn, bulk).holding(request.memory.produce.iter().chain(&request.memory.request).cloned());
+        let slot = slot.in_turn(turn).holding(request.memory.produce.iter().chain(&request.memory.request).cloned());
         Ok(Some(match member_size::reject_oversized(&self.context, &decoded, request.body.len()) {
             Some(rejection) => Work::respond(rejection),
             None => dispatch::submit(&self.context, decoded, slot.timed(&self.throttle.busy)),
