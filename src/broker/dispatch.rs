@@ -9,7 +9,7 @@ use streamkeeper_protocol::errors::{error_response, set_error_message};
 use streamkeeper_protocol::messages::{JoinGroupRequest, JoinGroupResponse};
 use streamkeeper_protocol::{ApiKey, Exchange, Request, Response, message};
 use streamkeeper_state::coordinator::{DescribeRequest, Input as Coordinator};
-use streamkeeper_state::metadata::{Input as Metadata, list_partition_reassignments};
+use streamkeeper_state::metadata::Input as Metadata;
 use streamkeeper_state::transactions::Input as Transactions;
 
 use super::authorization::authorize;
@@ -202,7 +202,7 @@ routes! {
         DescribeCluster => |context, request| Work::respond(cluster::describe_cluster(context, &request));
         DescribeTopicPartitions => metadata::describe_partitions;
         ElectLeaders => |context, request| Work::respond(cluster::elect_leaders(context, &request));
-        ListPartitionReassignments => |_, _| Work::respond(list_partition_reassignments());
+        ListPartitionReassignments => |_, _| Work::respond(cluster::replicas::list_partition_reassignments());
         AlterPartitionReassignments => |context, request| {
             Work::respond(cluster::alter_partition_reassignments(context, &request))
         };

@@ -10,6 +10,7 @@ use streamkeeper_protocol::messages::{
 };
 use streamkeeper_state::metadata;
 
+use super::cluster::discovery;
 use crate::authorization::RequestAuthorizer;
 use crate::context::Context;
 use crate::lookups::Lookup;
@@ -29,7 +30,7 @@ pub(crate) fn describe_partitions(
     with_auto_create(context, move |context| {
         let handle = context.handle();
         let response =
-            metadata::describe_topic_partitions(&handle.image(), handle.config(), &context.authorizer(), &request);
+            discovery::describe_topic_partitions(&handle.image(), handle.config(), &context.authorizer(), &request);
         let unknown_topic_code = ErrorCode::UnknownTopicOrPartition.code();
         let missing =
             response.topics.iter().filter(|topic| topic.is_internal && topic.error_code == unknown_topic_code);
@@ -69,7 +70,7 @@ pub(crate) fn build_response(context: &Context, request: &MetadataRequest) -> (M
     let handle = context.handle();
     let address = (&*context.endpoint.host, context.endpoint.port);
     let (mut response, mut to_create) =
-        metadata::metadata(&handle.image(), handle.config(), address, request, context.version);
+        discovery::metadata(&handle.image(), handle.config(), address, request, context.version);
     if let Some(authorizer) = RequestAuthorizer::of(context) {
         authorizer.filter_metadata(request, &mut response, &mut to_create);
     }

@@ -15,7 +15,6 @@ use streamkeeper_protocol::messages::{
     DescribeProducersRequest, DescribeProducersResponse, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
 };
 use streamkeeper_protocol::{ResponseMeter, TooLarge, message};
-use streamkeeper_state::metadata;
 
 use super::per_partition::{PartitionInputs, PartitionResults};
 use super::topics::{self, TopicRef};
@@ -31,8 +30,8 @@ pub(crate) fn describe_producers(
     let image = context.handle().image();
     let mut inputs = PartitionInputs::new();
     for topic in request.topics {
-        let topic_lookup =
-            topics::find(&image, TopicRef::Name(&topic.name)).map_err(|_| metadata::missing_topic_error(&topic.name));
+        let topic_lookup = topics::find(&image, TopicRef::Name(&topic.name))
+            .map_err(|_| super::cluster::discovery::missing_topic_error(&topic.name));
         let partitions = topic.partition_indexes.iter().map(|index| {
             let partition = topic_lookup.and_then(|topic| topics::partition_of(topic, *index));
             (*index, partition)

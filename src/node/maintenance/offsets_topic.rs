@@ -1,6 +1,6 @@
 //! Brings `__consumer_offsets` up to date before it is read.
 //!
-//! The engine reports which changes the topic lacks (`engine/offsets_topic.rs`). To catch up, this task first reads the
+//! The engine reports which changes the topic lacks (`engine/offsets_topic/`). To catch up, this task first reads the
 //! keys in the topic, so that the deleted ones get their tombstones, and then asks the engine to append the current
 //! state. The task submits one page at a time, so that other requests are served in between.
 
@@ -11,10 +11,10 @@ use streamkeeper_base::types::topic_names::OFFSETS_TOPIC;
 use streamkeeper_base::types::{ErrorCode, Offset};
 use streamkeeper_batch::RecordIter;
 use streamkeeper_log::{PartitionLog, ReadError, ReadLimit};
-use streamkeeper_state::coordinator::offsets_topic::{PAGE_BYTES, SeenKeys};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::blocking::run_blocking;
+use crate::engine::offsets_topic::page::{PAGE_BYTES, SeenKeys};
 use crate::engine::offsets_topic::{Gap, Input, Output};
 use crate::handle::OffsetsTopicReader;
 use crate::{Handle, Unavailable, calls};

@@ -3,6 +3,7 @@
 use streamkeeper_base::config::{Config, RebalanceProtocol};
 use streamkeeper_base::types::{ErrorCode, Lsn, MemberId};
 
+use super::classic::records::GroupMetadataValue;
 use super::classic::{ClassicGroup, ClassicGroupState};
 use super::consumer::{ConsumerGroup, ConsumerGroupState};
 use super::memory::RecordSizes;
@@ -13,15 +14,15 @@ use super::{Coordinator, GroupError, Soft};
 
 /// The hard state stored under one group id.
 #[derive(Debug, Default)]
-pub(crate) struct Group {
+pub struct Group {
     /// The type-specific state, including the members.
     pub(crate) kind: GroupKind,
     /// The committed offsets.
-    pub(crate) offsets: GroupOffsets,
+    pub offsets: GroupOffsets,
     /// The offsets committed by transactions that are still open.
     pub(crate) pending: PendingOffsets,
     /// The LSN of the latest change to the group or its offsets.
-    pub(crate) lsn: Lsn,
+    pub lsn: Lsn,
     /// The same, without the records of offsets.
     pub(crate) members_lsn: Lsn,
     pub(super) record_sizes: RecordSizes,
@@ -73,6 +74,16 @@ pub enum GroupLabel {
 }
 
 impl Group {
+    /// The record of a classic group.
+    pub fn classic_metadata(&self) -> Option<&GroupMetadataValue> {
+        let GroupKind::Classic(classic) = &self.kind else { return None };
+        classic.metadata()
+    }
+
+    pub fn group_type(&self) -> GroupType {
+        self.kind.group_type()
+    }
+
     /// The group's type and stored state. A classic group's rebalance states are not stored, so use `Soft::label` to
     /// get the state that clients see.
     pub(crate) fn label(&self) -> GroupLabel {

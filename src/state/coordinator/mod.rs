@@ -24,7 +24,6 @@ mod meters;
 mod notes;
 mod offload;
 pub mod offsets;
-pub mod offsets_topic;
 mod records;
 pub mod remote;
 mod replay;
@@ -54,8 +53,8 @@ pub(crate) use describe::Describe;
 pub use describe::DescribeRequest;
 pub(crate) use error::GroupError;
 pub use explain::{Details, GroupDescription};
-pub(crate) use group::{Group, GroupKind};
-pub use group::{GroupLabel, GroupType};
+pub(crate) use group::GroupKind;
+pub use group::{Group, GroupLabel, GroupType};
 pub use members::presence::ClosedConnection;
 use meters::Meter;
 pub use meters::Meters;
@@ -95,6 +94,10 @@ pub struct Coordinator {
 }
 
 impl Coordinator {
+    pub fn groups(&self) -> &BTreeMap<GroupId, Group> {
+        &self.groups
+    }
+
     /// The number of groups by type and state.
     pub fn counts(&self) -> &GroupCounts {
         &self.counts

@@ -370,7 +370,7 @@ fn assigned_partition_count(node_id: i32, assignments: &[CreatableReplicaAssignm
 }
 
 /// Validates a manual replica assignment. With a single broker, it must list exactly that broker.
-pub(super) fn check_assigned_brokers(node_id: i32, broker_ids: &[i32]) -> Result<(), MetadataError> {
+pub fn check_assigned_brokers(node_id: i32, broker_ids: &[i32]) -> Result<(), MetadataError> {
     let invalid = |message: String| Err(MetadataError::new(ErrorCode::InvalidReplicaAssignment, message));
     if broker_ids.is_empty() {
         return invalid("The manual partition assignment includes an empty replica list.".to_owned());

@@ -8,10 +8,10 @@ use super::PARTITIONS_PER_REQUEST_MAX;
 /// A protocol error code with an optional message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}: {}", code.name(), message.as_deref().unwrap_or(""))]
-pub(crate) struct MetadataError {
-    pub(crate) code: ErrorCode,
+pub struct MetadataError {
+    pub code: ErrorCode,
     /// Uses Kafka's wording where Kafka has a message. Kafka sends none for some codes.
-    pub(crate) message: Option<String>,
+    pub message: Option<String>,
 }
 
 impl MetadataError {

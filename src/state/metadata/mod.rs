@@ -5,8 +5,7 @@
 //! decision and so one journal entry, but its topics and resources succeed or fail individually.
 //!
 //! Read-only requests bypass the state machine. They are functions of an image that is already durable:
-//! [`describe_configs`], [`metadata`], [`describe_topic_partitions`], [`describe_cluster`], [`list_config_resources`],
-//! and the reassignment, election and quorum APIs.
+//! [`describe_configs`] and [`list_config_resources`].
 
 mod alter;
 mod alter_broker;
@@ -15,7 +14,6 @@ mod create;
 mod create_partitions;
 mod delete;
 mod describe;
-mod discovery;
 mod error;
 mod internal_topics;
 mod invariants;
@@ -25,17 +23,16 @@ mod memory;
 mod names;
 mod records;
 mod replay;
-mod replicas;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub use configs::resource as config_resource;
+pub use create::check_assigned_brokers;
 pub use describe::{describe_configs, list_config_resources, source as config_source};
-pub use discovery::{describe_cluster, describe_topic_partitions, metadata, missing_topic_error};
-pub(crate) use error::MetadataError;
+pub use error::MetadataError;
+pub use names::CLUSTER_METADATA;
 pub use records::{ClusterValue, ConfigValue, Record, TopicValue};
-pub use replicas::{alter_partition_reassignments, describe_quorum, elect_leaders, list_partition_reassignments};
 
 use streamkeeper_base::types::{ClusterId, GroupId, Lsn, MetadataImage, TopicId, TopicName};
 use streamkeeper_protocol::messages::{

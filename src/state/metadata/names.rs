@@ -7,7 +7,7 @@ use streamkeeper_base::types::{ErrorCode, topic_names};
 use super::MetadataError;
 
 /// KRaft's metadata log. The name is reserved.
-pub(super) const CLUSTER_METADATA: &str = "__cluster_metadata";
+pub const CLUSTER_METADATA: &str = "__cluster_metadata";
 
 /// Checks a name as Kafka does (`Topic.validate`).
 pub(super) fn check(name: &str) -> Result<(), MetadataError> {

@@ -24,9 +24,10 @@ mod tests;
 
 pub(crate) use drained_groups::DrainedGroups;
 pub(crate) use pending::{OpenTransactions, PendingOffsets};
+pub(crate) use state::OffsetIndex;
 pub(super) use state::offset_bytes;
-pub(crate) use state::{GroupOffsets, OffsetIndex, TopicKey};
-pub(crate) use topic_offsets::CommittedOffset;
+pub use state::{GroupOffsets, TopicKey};
+pub use topic_offsets::CommittedOffset;
 
 use streamkeeper_base::types::{GroupId, Lsn, ProducerId, TopicName};
 

@@ -24,8 +24,8 @@ pub(in crate::coordinator) fn offset_bytes(group: &str, topic: &str, metadata: &
 
 /// A topic's name and id at the time of the commit.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct TopicKey {
-    pub(crate) name: TopicName,
+pub struct TopicKey {
+    pub name: TopicName,
     /// Zero if the id was unknown.
     pub(crate) id: TopicId,
 }
@@ -44,7 +44,7 @@ pub(in crate::coordinator) type OffsetKey<'a> = (&'a GroupId, &'a TopicName, i32
 /// One group's committed offsets, sorted by topic and partition. The topics are not in a map, because most groups
 /// consume so few that a B-tree's first node would be larger than the data.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct GroupOffsets {
+pub struct GroupOffsets {
     topics: VecDeque<(TopicKey, TopicOffsets)>,
     count: usize,
     /// The sum of [`offset_bytes`].
@@ -92,7 +92,7 @@ impl GroupOffsets {
     }
 
     /// Whether the partition has an offset under this topic name, for any topic id.
-    pub(in crate::coordinator) fn contains(&self, name: &TopicName, partition: i32) -> bool {
+    pub fn contains(&self, name: &TopicName, partition: i32) -> bool {
         self.by_name(name).any(|(_, offsets)| offsets.get(partition).is_some())
     }
 
@@ -102,7 +102,7 @@ impl GroupOffsets {
     }
 
     /// Iterates over the offsets in topic and partition order, beginning at `first`.
-    pub(in crate::coordinator) fn iter_from<'a>(
+    pub fn iter_from<'a>(
         &'a self,
         first: Option<&'a (TopicKey, i32)>,
     ) -> impl Iterator<Item = (&'a TopicKey, &'a CommittedOffset)> {

@@ -9,12 +9,12 @@ use crate::coordinator::OffsetCommitValue;
 
 /// One committed offset.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct CommittedOffset {
-    pub(crate) partition: i32,
+pub struct CommittedOffset {
+    pub partition: i32,
     /// The committed leader epoch, or -1 if there is none.
-    pub(crate) leader_epoch: i32,
-    pub(crate) offset: i64,
-    pub(crate) commit_timestamp: TimestampMs,
+    pub leader_epoch: i32,
+    pub offset: i64,
+    pub commit_timestamp: TimestampMs,
     /// The LSN at which the offset was received. For a transactional offset, this is the LSN of its pending record.
     pub(crate) received_lsn: Lsn,
     extra: Extra,
@@ -37,7 +37,7 @@ struct Expiring {
 
 impl CommittedOffset {
     /// Converts a stored value. The topic id is left out because it is kept once per topic.
-    pub(in crate::coordinator) fn new(lsn: Lsn, partition: i32, value: &OffsetCommitValue) -> Self {
+    pub fn new(lsn: Lsn, partition: i32, value: &OffsetCommitValue) -> Self {
         let metadata = Box::from(value.metadata.as_str());
         let extra = match value.expire_timestamp {
             None => Extra::Metadata(metadata),
@@ -54,7 +54,7 @@ impl CommittedOffset {
     }
 
     /// The client's metadata string, empty if there is none.
-    pub(crate) fn metadata(&self) -> &str {
+    pub fn metadata(&self) -> &str {
         match &self.extra {
             Extra::Metadata(metadata) => metadata,
             Extra::Expiring(expiring) => &expiring.metadata,
@@ -62,7 +62,7 @@ impl CommittedOffset {
     }
 
     /// The explicit expiration time, if the client set a retention time.
-    pub(crate) fn expire_timestamp(&self) -> Option<TimestampMs> {
+    pub fn expire_timestamp(&self) -> Option<TimestampMs> {
         match &self.extra {
             Extra::Metadata(_) => None,
             Extra::Expiring(expiring) => Some(expiring.expire_timestamp),

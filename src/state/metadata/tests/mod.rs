@@ -4,10 +4,8 @@ mod alter;
 mod create;
 mod delete;
 mod describe;
-mod discovery;
 mod legacy_alter;
 mod replay;
-mod replicas;
 
 use std::collections::BTreeMap;
 

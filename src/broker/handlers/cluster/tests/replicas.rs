@@ -9,6 +9,7 @@ use streamkeeper_protocol::messages::elect_leaders_request::TopicPartitions;
 use streamkeeper_protocol::messages::{AlterPartitionReassignmentsRequest, ElectLeadersRequest};
 
 use super::*;
+use crate::handlers::cluster::replicas::{alter_partition_reassignments, elect_leaders};
 
 fn reassign(fixture: &Fixture, topic: &str, partitions: &[(i32, Option<&[i32]>)]) -> Vec<(i16, Option<String>)> {
     let partitions = partitions.iter().map(|(index, replicas)| {

@@ -11,6 +11,7 @@ use streamkeeper_protocol::messages::{
 use streamkeeper_protocol::{topic_id, wire_uuid};
 
 use super::*;
+use crate::handlers::cluster::discovery::{describe_cluster, describe_topic_partitions, metadata};
 
 const ADVERTISED: (&str, u16) = ("broker.example", 9092);
 const UNKNOWN_ID: TopicId = TopicId::from_bytes([5; 16]);
@@ -313,7 +314,7 @@ fn non_broker_endpoint_types_are_rejected() {
 #[test]
 fn topics_beyond_the_response_limit_are_listed_with_an_error_and_still_created() {
     let mut fixture = Fixture::with_config(&[("max.response.bytes", "2000")]);
-    let created = fixture.create(vec![new_topic("a", 2, &[]), new_topic("b", 100, &[])]);
+    let created = fixture.create_topics(&[("a", 2), ("b", 100)]);
     assert!(
         created
             .iter()

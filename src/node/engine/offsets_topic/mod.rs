@@ -6,14 +6,17 @@
 //!
 //! Every record states what is true at its own LSN, so changes and catch-up pages can be interleaved in any order.
 
+mod format;
+pub(crate) mod page;
+
 use streamkeeper_base::types::topic_names::OFFSETS_TOPIC;
 use streamkeeper_base::types::{Lsn, TimestampMs, TopicId, TopicPartition};
 use streamkeeper_batch::{BatchBuilder, BatchHeader, BatchMeta, NewRecord};
 use streamkeeper_cluster::partitions;
-use streamkeeper_state::coordinator::offsets_topic::{Cursor, Page, SeenKeys};
 use streamkeeper_state::{ReplyTo, StateMachine, coordinator};
 use streamkeeper_storage::journal::Item;
 
+use self::page::{Cursor, Page, SeenKeys};
 use super::appends::replay_partitions;
 use super::{Engine, Step};
 use crate::{ClusterReply, Reply};

@@ -5,9 +5,8 @@
 //! encoder returns `None` if a string is too long for its length prefix.
 
 use bytes::{Buf, BufMut};
-
-use crate::coordinator::classic::records::{GroupMetadataValue, MemberMetadata};
-use crate::coordinator::offsets::CommittedOffset;
+use streamkeeper_state::coordinator::classic::records::{GroupMetadataValue, MemberMetadata};
+use streamkeeper_state::coordinator::offsets::CommittedOffset;
 
 /// The record types, with which keys start.
 const OFFSET_COMMIT: i16 = 1;

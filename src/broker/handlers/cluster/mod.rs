@@ -1,5 +1,10 @@
 //! Cluster and config admin APIs that change nothing. They are served from the metadata image and bypass the runtime.
 
+pub(crate) mod discovery;
+pub(crate) mod replicas;
+#[cfg(test)]
+mod tests;
+
 use streamkeeper_protocol::messages::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, DescribeClusterRequest,
     DescribeClusterResponse, DescribeConfigsRequest, DescribeConfigsResponse, DescribeQuorumRequest,
@@ -26,23 +31,23 @@ pub(crate) fn list_config_resources(
 pub(crate) fn describe_cluster(context: &Context, request: &DescribeClusterRequest) -> DescribeClusterResponse {
     let handle = context.handle();
     let endpoint = &context.endpoint;
-    metadata::describe_cluster(&handle.image(), handle.config(), (&*endpoint.host, endpoint.port), request)
+    discovery::describe_cluster(&handle.image(), handle.config(), (&*endpoint.host, endpoint.port), request)
 }
 
 pub(crate) fn alter_partition_reassignments(
     context: &Context,
     request: &AlterPartitionReassignmentsRequest,
 ) -> AlterPartitionReassignmentsResponse {
-    metadata::alter_partition_reassignments(&context.handle().image(), request)
+    replicas::alter_partition_reassignments(&context.handle().image(), request)
 }
 
 pub(crate) fn elect_leaders(context: &Context, request: &ElectLeadersRequest) -> ElectLeadersResponse {
-    metadata::elect_leaders(&context.handle().image(), request, context.version)
+    replicas::elect_leaders(&context.handle().image(), request, context.version)
 }
 
 pub(crate) fn describe_quorum(context: &Context, request: &DescribeQuorumRequest) -> DescribeQuorumResponse {
     let handle = context.handle();
     let endpoint = &context.endpoint;
     let address = (&*endpoint.host, endpoint.port);
-    metadata::describe_quorum(&handle.image(), address, handle.wall(), request, context.version)
+    replicas::describe_quorum(&handle.image(), address, handle.wall(), request, context.version)
 }

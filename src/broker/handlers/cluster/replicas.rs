@@ -18,9 +18,7 @@ use streamkeeper_protocol::messages::{
     DescribeQuorumResponse, ElectLeadersRequest, ElectLeadersResponse, ListPartitionReassignmentsResponse,
 };
 use streamkeeper_protocol::{ErrorMessages, StrBytes, message};
-
-use super::create::check_assigned_brokers;
-use super::{MetadataError, names};
+use streamkeeper_state::metadata::{CLUSTER_METADATA, MetadataError, check_assigned_brokers};
 
 /// The valid election types: preferred (0) and unclean (1).
 const ELECTION_TYPES: std::ops::RangeInclusive<i8> = 0..=1;
@@ -33,12 +31,12 @@ const FIRST_QUORUM_VERSION_WITH_NODES: i16 = 2;
 const QUORUM_EPOCH: i32 = 1;
 
 /// Handles `ListPartitionReassignments`. No reassignment is ever in progress.
-pub fn list_partition_reassignments() -> ListPartitionReassignmentsResponse {
+pub(crate) fn list_partition_reassignments() -> ListPartitionReassignmentsResponse {
     message!(ListPartitionReassignmentsResponse { error_message: None })
 }
 
 /// Handles `AlterPartitionReassignments`. Only a reassignment to the current broker succeeds.
-pub fn alter_partition_reassignments(
+pub(crate) fn alter_partition_reassignments(
     image: &MetadataImage,
     request: &AlterPartitionReassignmentsRequest,
 ) -> AlterPartitionReassignmentsResponse {
@@ -90,7 +88,11 @@ fn check_reassignment(
 }
 
 /// Handles `ElectLeaders`. No election is ever needed.
-pub fn elect_leaders(image: &MetadataImage, request: &ElectLeadersRequest, version: i16) -> ElectLeadersResponse {
+pub(crate) fn elect_leaders(
+    image: &MetadataImage,
+    request: &ElectLeadersRequest,
+    version: i16,
+) -> ElectLeadersResponse {
     let mut messages = ErrorMessages::new();
     let is_valid_type = ELECTION_TYPES.contains(&request.election_type);
     let top_level_error = if is_valid_type { ErrorCode::None } else { ErrorCode::InvalidRequest };
@@ -154,7 +156,7 @@ fn election_results(
 
 /// Handles `DescribeQuorum`. This node is the only voter, and the metadata image's LSN serves as the last offset of the
 /// metadata log. `host` and `port` are the listener's advertised address.
-pub fn describe_quorum(
+pub(crate) fn describe_quorum(
     image: &MetadataImage,
     (host, port): (&str, u16),
     now: TimestampMs,
@@ -179,7 +181,7 @@ pub fn describe_quorum(
         high_watermark: log_end_offset,
         current_voters: vec![voter],
     });
-    let topic = message!(TopicData { topic_name: names::CLUSTER_METADATA.into(), partitions: vec![partition] });
+    let topic = message!(TopicData { topic_name: CLUSTER_METADATA.into(), partitions: vec![partition] });
     let listener = message!(Listener { name: "PLAINTEXT".into(), host: host.into(), port: port });
     let node = message!(Node { node_id: image.node_id, listeners: vec![listener] });
     let nodes = if version >= FIRST_QUORUM_VERSION_WITH_NODES { vec![node] } else { Vec::new() };
@@ -190,7 +192,7 @@ pub fn describe_quorum(
 fn is_for_metadata_partition(request: &DescribeQuorumRequest) -> bool {
     let [topic] = request.topics.as_slice() else { return false };
     let [partition] = topic.partitions.as_slice() else { return false };
-    *topic.topic_name == *names::CLUSTER_METADATA && partition.partition_index == 0
+    *topic.topic_name == *CLUSTER_METADATA && partition.partition_index == 0
 }
 
 fn unknown_partitions_response(request: &DescribeQuorumRequest) -> DescribeQuorumResponse {

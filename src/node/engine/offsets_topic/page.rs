@@ -1,19 +1,15 @@
 //! Renders committed offsets and classic groups as the records that Kafka keeps in `__consumer_offsets`.
-//!
-//! This module only reads the coordinator's state. `node/engine/offsets_topic.rs` appends the records to the topic.
-
-mod format;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use streamkeeper_base::types::topic_names::offsets_partition_of;
 use streamkeeper_base::types::{GroupId, Lsn};
+use streamkeeper_state::coordinator::classic::records::GroupMetadataValue;
+use streamkeeper_state::coordinator::offsets::{CommittedOffset, TopicKey};
+use streamkeeper_state::coordinator::{Coordinator, Group, GroupType, Record};
 
-use super::classic::records::GroupMetadataValue;
-use super::offsets::{CommittedOffset, TopicKey};
-use super::{Coordinator, Group, GroupKind, GroupType, Record};
-use format::Key;
+use super::format::{self, Key};
 
 /// A page is full once its keys and values have this size.
 pub const PAGE_BYTES: usize = 512 * 1024;
@@ -113,7 +109,7 @@ impl Page {
                 self.add(Key::Offset { group, topic, partition: *partition }, None)
             }
             Record::GroupMetadata { group, value } => self.add_group(group, value.as_ref()),
-            Record::GroupDeleted { group: id } => match coordinator.groups.get(id) {
+            Record::GroupDeleted { group: id } => match coordinator.groups().get(id) {
                 Some(group) => self.add_tombstones_of(id, group),
                 // A simple group, which left the hard state with its last offset.
                 None => self.add_group(id, None),
@@ -126,7 +122,7 @@ impl Page {
     /// continue if the page does not reach the end.
     pub fn add_state(&mut self, coordinator: &Coordinator, since: Lsn, cursor: Option<&Cursor>) -> Option<Cursor> {
         let start = cursor.map_or(Bound::Unbounded, |cursor| Bound::Included(&cursor.group));
-        for (visited, (id, group)) in coordinator.groups.range::<GroupId, _>((start, Bound::Unbounded)).enumerate() {
+        for (visited, (id, group)) in coordinator.groups().range::<GroupId, _>((start, Bound::Unbounded)).enumerate() {
             if visited == PAGE_GROUPS_MAX || self.is_full() {
                 return Some(Cursor { group: id.clone(), offset: None });
             }
@@ -139,7 +135,7 @@ impl Page {
                 _ => None,
             };
             if first.is_none()
-                && let Some(metadata) = classic_metadata(group)
+                && let Some(metadata) = group.classic_metadata()
             {
                 self.add_group(id, Some(metadata));
             }
@@ -157,7 +153,7 @@ impl Page {
     /// deleted or if its group has moved to another partition. Offsets come first, because their keys sort first.
     pub fn add_missed_tombstones(&mut self, coordinator: &Coordinator, partition: i32, keys: SeenKeys) {
         let mut candidates = keys.with_value;
-        let deleted_groups = keys.groups.iter().filter(|id| !coordinator.groups.contains_key(*id));
+        let deleted_groups = keys.groups.iter().filter(|id| !coordinator.groups().contains_key(*id));
         candidates.extend(deleted_groups.filter_map(|id| Key::Group(id).encode()));
         for encoded in &candidates {
             let Some(key) = Key::decode(encoded) else { continue };
@@ -182,7 +178,7 @@ impl Page {
                 return false;
             }
         }
-        if group.kind.group_type() != GroupType::Classic {
+        if group.group_type() != GroupType::Classic {
             return true;
         }
         self.add_group(id, None)
@@ -216,16 +212,9 @@ impl Page {
 
 /// Whether the coordinator's state has a value for this key.
 fn has_value(coordinator: &Coordinator, key: Key<'_>) -> bool {
-    let Some(group) = coordinator.groups.get(key.group()) else { return false };
+    let Some(group) = coordinator.groups().get(key.group()) else { return false };
     match key {
         Key::Offset { topic, partition, .. } => group.offsets.contains(&topic.into(), partition),
-        Key::Group(_) => classic_metadata(group).is_some(),
-    }
-}
-
-fn classic_metadata(group: &Group) -> Option<&GroupMetadataValue> {
-    match &group.kind {
-        GroupKind::Classic(classic) => classic.metadata(),
-        GroupKind::Simple | GroupKind::Consumer(_) | GroupKind::Share(_) | GroupKind::Streams(_) => None,
+        Key::Group(_) => group.classic_metadata().is_some(),
     }
 }

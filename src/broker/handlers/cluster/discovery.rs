@@ -2,14 +2,14 @@
 //! every partition.
 //!
 //! Kafka's counterparts are `KafkaApis` and `KRaftMetadataCache`. `DescribeTopicPartitions` checks ACLs here, so that
-//! pages contain only authorized topics. The other responses are built unfiltered, and the server layer filters them.
+//! pages contain only authorized topics. The other responses are built unfiltered, and `authorization` filters them.
 
 use std::collections::BTreeSet;
 use std::ops::{Bound, RangeInclusive};
 
 use streamkeeper_base::config::Config;
 use streamkeeper_base::types::access::ResourceType;
-use streamkeeper_base::types::topic_names::is_internal;
+use streamkeeper_base::types::topic_names::{is_internal, validation_error};
 use streamkeeper_base::types::{Authorizer, ErrorCode, MetadataImage, TopicId, TopicImage, TopicName};
 use streamkeeper_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use streamkeeper_protocol::messages::describe_topic_partitions_response::{
@@ -24,8 +24,6 @@ use streamkeeper_protocol::messages::{
     MetadataRequest, MetadataResponse,
 };
 use streamkeeper_protocol::{ResponseMeter, StrBytes, TooLarge, message, topic_id, wire_uuid};
-
-use super::names;
 
 /// Bit field of all ACL operations that apply to a topic.
 const TOPIC_OPERATIONS: i32 = 3576;
@@ -53,7 +51,7 @@ const CONTROLLER_ENDPOINT: i8 = 2;
 ///
 /// Also returns the missing topics to auto-create, which the response still reports as unknown. A missing internal
 /// topic is always created. Other topics are created only if both the request and the broker config allow it.
-pub fn metadata(
+pub(crate) fn metadata(
     image: &MetadataImage,
     config: &Config,
     (host, port): (&str, u16),
@@ -184,8 +182,8 @@ fn unknown_id(id: TopicId) -> MetadataResponseTopic {
 }
 
 /// The error code for a missing topic: unknown, or invalid if the name is illegal.
-pub fn missing_topic_error(name: &str) -> ErrorCode {
-    if names::check(name).is_ok() { ErrorCode::UnknownTopicOrPartition } else { ErrorCode::InvalidTopicException }
+pub(crate) fn missing_topic_error(name: &str) -> ErrorCode {
+    if validation_error(name).is_none() { ErrorCode::UnknownTopicOrPartition } else { ErrorCode::InvalidTopicException }
 }
 
 fn described_topic(topic: &TopicImage, image: &MetadataImage, meter: &mut ResponseMeter) -> MetadataResponseTopic {
@@ -215,7 +213,7 @@ fn described_topic(topic: &TopicImage, image: &MetadataImage, meter: &mut Respon
 
 /// Handles `DescribeTopicPartitions` (KIP-966). Returns one page of partitions, sorted by topic name, and a cursor for
 /// the next page.
-pub fn describe_topic_partitions(
+pub(crate) fn describe_topic_partitions(
     image: &MetadataImage,
     config: &Config,
     authorizer: &Authorizer,
@@ -327,7 +325,7 @@ fn invalid_cursor_response(request: &DescribeTopicPartitionsRequest) -> Describe
 }
 
 /// Handles `DescribeCluster`. A broker listener rejects requests for controller endpoints.
-pub fn describe_cluster(
+pub(crate) fn describe_cluster(
     image: &MetadataImage,
     config: &Config,
     (host, port): (&str, u16),
