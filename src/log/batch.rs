@@ -1,23 +1,12 @@
-//! The batch header fields that the log needs, checksum checks, and iteration over the batch headers of a segment file.
+//! The batch header fields that the log needs, and checksum checks.
 
 use std::io;
-use std::path::Path;
-use std::sync::Arc;
 
 use streamkeeper_base::types::{Offset, TimestampMs};
 use streamkeeper_batch::{BatchError, BatchHeader};
 use streamkeeper_storage::disk::DiskFile;
 
-use super::error::LogError;
-
 pub(super) const HEADER_BYTES: usize = BatchHeader::LEN;
-
-/// Read size for a sequential header walk, large enough that small batches do not each cost a system call.
-pub(super) const WALK_WINDOW_BYTES: usize = 64 * 1024;
-
-/// Maximum batch size for which a buffer is allocated right away. A larger batch is verified first,
-/// because its length field may be corrupt.
-pub(super) const TRUSTED_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 const CRC_CHUNK_BYTES: usize = 256 * 1024;
 
@@ -95,128 +84,4 @@ pub(super) fn crc_in_file_is_valid(file: &dyn DiskFile, position: u64, len: usiz
         crc = crc32c::crc32c_append(crc, &chunk);
     }
     Ok(crc == header.crc)
-}
-
-/// Iterates over the batch headers of a file, checking that each batch has the expected base offset and fits in the
-/// file.
-pub(super) struct HeaderWalk {
-    file: Arc<dyn DiskFile>,
-    /// The file position of the next batch.
-    position: u64,
-    /// The expected base offset of the next batch.
-    offset: Offset,
-    /// The file position at which the walk ends. No batch may extend past it.
-    end: u64,
-    /// The read buffer, which holds the file's bytes from position `window_start` on.
-    window: Vec<u8>,
-    window_start: u64,
-    /// The number of bytes to read at a time.
-    pub(super) window_bytes: usize,
-}
-
-/// An error that ends a header walk.
-#[derive(Debug)]
-pub(super) enum WalkError {
-    Io(io::Error),
-    /// The bytes at this position are not the expected batch.
-    Corrupt {
-        position: u64,
-        offset: Offset,
-        reason: &'static str,
-    },
-}
-
-impl WalkError {
-    /// Converts this to a `LogError` that names the file.
-    pub(super) fn in_file(self, path: &Path) -> LogError {
-        match self {
-            Self::Io(source) => LogError::io("read", path)(source),
-            Self::Corrupt { position, offset, reason } => {
-                LogError::Corrupt { path: path.to_path_buf(), offset, position, reason }
-            }
-        }
-    }
-}
-
-impl HeaderWalk {
-    /// Starts at the batch at `position`, whose base offset must be `offset`. Reads `window_bytes` at a time.
-    pub(super) fn new(file: Arc<dyn DiskFile>, position: u64, offset: Offset, end: u64, window_bytes: usize) -> Self {
-        Self { file, position, offset, end, window: Vec::new(), window_start: 0, window_bytes }
-    }
-
-    pub(super) fn file(&self) -> &Arc<dyn DiskFile> {
-        &self.file
-    }
-
-    /// The file position of the next batch.
-    pub(super) fn position(&self) -> u64 {
-        self.position
-    }
-
-    /// The next batch's base offset.
-    pub(super) fn offset(&self) -> Offset {
-        self.offset
-    }
-
-    /// Returns the position and span of the next batch, or `None` at the end.
-    pub(super) fn next(&mut self) -> Result<Option<(u64, BatchSpan)>, WalkError> {
-        let position = self.position;
-        if position >= self.end {
-            return Ok(None);
-        }
-
-        let offset = self.offset;
-        let corrupt = |reason| WalkError::Corrupt { position, offset, reason };
-        let remaining = self.end - position;
-        if remaining < HEADER_BYTES as u64 {
-            return Err(corrupt("the file ends within a batch header"));
-        }
-
-        let header = self.header_at(position, remaining)?;
-        let span = BatchSpan::parse(header).map_err(corrupt)?;
-        // Offsets are assigned consecutively, without gaps. So this check detects a corrupt base offset, which the
-        // batch's checksum does not cover.
-        if span.base_offset != offset {
-            return Err(corrupt("the batch has an unexpected base offset"));
-        }
-        if u64::from(span.bytes) > remaining {
-            return Err(corrupt("the file ends within a batch"));
-        }
-
-        self.position = position + u64::from(span.bytes);
-        self.offset = span.next_offset;
-        Ok(Some((position, span)))
-    }
-
-    /// Verifies the checksum of a batch returned by [`HeaderWalk::next`].
-    pub(super) fn has_valid_crc(&self, position: u64, span: &BatchSpan) -> Result<bool, WalkError> {
-        let bytes = span.bytes as usize;
-        if let Some(batch) = self.buffered_from(position).get(..bytes) {
-            return Ok(crc_is_valid(batch));
-        }
-        crc_in_file_is_valid(&*self.file, position, bytes).map_err(WalkError::Io)
-    }
-
-    /// The whole header of the batch at `position`, which [`HeaderWalk::next`] has just returned.
-    pub(super) fn header(&self, position: u64) -> BatchHeader {
-        BatchHeader::parse(self.buffered_from(position)).expect("the walk has just parsed this header")
-    }
-
-    /// Returns the buffered bytes starting at `position`, refilling the buffer if it does not hold a complete header.
-    fn header_at(&mut self, position: u64, remaining: u64) -> Result<&[u8], WalkError> {
-        if self.buffered_from(position).len() < HEADER_BYTES {
-            let len = usize::try_from(remaining).unwrap_or(usize::MAX).min(self.window_bytes.max(HEADER_BYTES));
-            self.window.resize(len, 0);
-            self.file.read_exact_at(&mut self.window, position).map_err(WalkError::Io)?;
-            self.window_start = position;
-        }
-        Ok(self.buffered_from(position))
-    }
-
-    /// The part of the buffer from file position `position` on. It is empty if the buffer lies elsewhere.
-    fn buffered_from(&self, position: u64) -> &[u8] {
-        let Some(distance) = position.checked_sub(self.window_start) else { return &[] };
-        let Ok(start) = usize::try_from(distance) else { return &[] };
-        self.window.get(start..).unwrap_or_default()
-    }
 }

@@ -10,7 +10,9 @@ use std::sync::Arc;
 use streamkeeper_base::types::{Offset, TimestampMs};
 use streamkeeper_storage::disk::{Disk, DiskFile, OpenMode};
 
-use super::batch::{BatchSpan, HeaderWalk, WALK_WINDOW_BYTES, WalkError};
+use super::batch::{BatchPosition, BatchSpan};
+use super::cursor::{BatchCursor, WRONG_CHECKSUM};
+use super::error::LogError;
 use super::codec::{Cursor, SEGMENT_INFO_BYTES, put_crc, put_segment_info, verify_crc};
 use super::segment_info::SegmentInfo;
 
@@ -74,19 +76,20 @@ pub(super) fn floor(entries: &[IndexEntry], is_before: &dyn Fn(&IndexEntry) -> b
 /// and reports the corruption instead of skipping it. Reads of other batches are unaffected.
 pub(super) fn scan(
     file: Arc<dyn DiskFile>,
+    path: &Path,
     mut info: SegmentInfo,
     end: ScanEnd,
     entries: &mut Vec<IndexEntry>,
-) -> Result<SegmentInfo, WalkError> {
-    let mut walk = HeaderWalk::new(file, info.bytes, info.next_offset, end.bytes, WALK_WINDOW_BYTES);
-    while walk.offset() < end.offset {
-        let Some((position, mut batch)) = walk.next()? else { break };
-        if !walk.has_valid_crc(position, &batch)? {
+) -> Result<SegmentInfo, LogError> {
+    let start = BatchPosition { position: info.bytes, offset: info.next_offset };
+    let mut cursor = BatchCursor::new(file, path.to_owned(), start, end.bytes);
+    while cursor.offset() < end.offset {
+        let Some((position, mut batch)) = cursor.next()? else { break };
+        if !cursor.has_valid_crc(position, &batch)? {
             // A corrupt header may only appear to reach the end offset, and recovery would truncate the batches after
             // it. The next header or the end of the file must therefore confirm it.
-            if batch.next_offset == end.offset && walk.next().is_err() {
-                let reason = "the checksum of the batch is wrong";
-                return Err(WalkError::Corrupt { position, offset: batch.base_offset, reason });
+            if batch.next_offset == end.offset && cursor.next().is_err() {
+                return Err(cursor.corrupt_at(BatchPosition { position, offset: batch.base_offset }, WRONG_CHECKSUM));
             }
             batch.max_timestamp = UNKNOWN_TIMESTAMP;
         }
@@ -102,7 +105,7 @@ pub(super) fn scan(
     } else {
         "a batch extends past the log end offset"
     };
-    Err(WalkError::Corrupt { position: walk.position(), offset: walk.offset(), reason })
+    Err(cursor.corrupt(reason))
 }
 
 /// The point at which a scan must end.

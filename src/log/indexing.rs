@@ -10,7 +10,6 @@ use streamkeeper_base::types::{Offset, TimestampMs};
 use streamkeeper_storage::disk::DiskFile;
 use tracing::warn;
 
-use super::batch::WalkError;
 use super::error::LogError;
 use super::index::{self, IndexEntry, ScanEnd};
 use super::index_file::{self, Outline};
@@ -139,11 +138,11 @@ impl Segment {
         let mut is_usable = true;
         if covered != end {
             let scan_end = ScanEnd { offset: end.next_offset, bytes: end.bytes };
-            match index::scan(self.open(at)?, covered, scan_end, &mut entries) {
+            match index::scan(self.open(at)?, &self.log_path(at.dir), covered, scan_end, &mut entries) {
                 Ok(_) => {}
                 // A read that reaches the corrupt header reports it.
-                Err(WalkError::Corrupt { .. }) => is_usable = false,
-                Err(error @ WalkError::Io(_)) => return Err(error.in_file(&self.log_path(at.dir))),
+                Err(LogError::Corrupt { .. }) => is_usable = false,
+                Err(error) => return Err(error),
             }
             // The file's name may belong to the successor of a retired segment.
             is_usable &= !self.is_retired();

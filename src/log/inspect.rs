@@ -6,10 +6,9 @@ use std::sync::Arc;
 
 use streamkeeper_base::types::{Lsn, Offset, TopicPartition};
 use streamkeeper_platform::progress;
-use streamkeeper_storage::disk::{Disk, Finding, OpenMode, bytes_under, repair_command, shell_path};
+use streamkeeper_storage::disk::{Disk, Finding, bytes_under, repair_command, shell_path};
 
-use super::batch::{HeaderWalk, WALK_WINDOW_BYTES, WalkError};
-use super::batch_reader::BatchReader;
+use super::cursor::{BatchCursor, unobserved};
 use super::error::LogError;
 use super::index;
 use super::manifest::{Manifest, Slot};
@@ -34,8 +33,8 @@ pub fn read_logs<E: From<LogError>>(
     for (partition, segments) in CheckedLogs::check(disk, dir, checkpoint, recovered, dir_status)?.into_segments() {
         for info in segments {
             let path = info.name().path(&dir.join(dir_name(partition)), FileKind::Log);
-            let mut batches = BatchReader::open(disk, &path, info)?;
-            while let Some(batch) = batches.next(&|_| Ok::<_, E>(()))? {
+            let mut batches = BatchCursor::open_whole(disk, &path, &info)?;
+            while let Some(batch) = batches.next_batch(&unobserved)? {
                 visit(partition, Some(batch.bytes))?;
             }
         }
@@ -175,15 +174,14 @@ impl LogChecker<'_> {
         end: Option<Offset>,
     ) -> Result<(), LogError> {
         let path = name.path(dir, FileKind::Log);
-        let file = self.disk.open(&path, OpenMode::Read).map_err(LogError::io("open", &path))?;
-        let mut walk = HeaderWalk::new(file, 0, name.base_offset, bytes, WALK_WINDOW_BYTES);
+        let mut cursor = BatchCursor::open(&**self.disk, &path, name.base_offset, bytes)?;
         let mut is_valid = true;
-        while end.is_none_or(|end| walk.offset() < end) {
-            let offset = walk.offset();
-            let position = walk.position();
-            let message = match walk.next() {
+        while end.is_none_or(|end| cursor.offset() < end) {
+            let offset = cursor.offset();
+            let position = cursor.position();
+            let message = match cursor.next() {
                 Ok(Some((position, span))) => {
-                    is_valid = walk.has_valid_crc(position, &span).map_err(|error| error.in_file(&path))?;
+                    is_valid = cursor.has_valid_crc(position, &span)?;
                     (self.advance)(u64::from(span.bytes));
                     if !is_valid {
                         let last = span.next_offset.0 - 1;
@@ -196,8 +194,8 @@ impl LogChecker<'_> {
                     "a batch extends past the segment's end offset"
                 }
                 Ok(None) => "the file ends here",
-                Err(WalkError::Corrupt { reason, .. }) => reason,
-                Err(error) => return Err(error.in_file(&path)),
+                Err(LogError::Corrupt { reason, .. }) => reason,
+                Err(error) => return Err(error),
             };
             // If the expected end is unknown, the segment may legitimately end here.
             if let Some(end) = end {
@@ -208,9 +206,9 @@ impl LogChecker<'_> {
         }
 
         // After a corrupt batch, the remaining bytes may be acknowledged batches.
-        if is_valid && walk.position() < bytes {
+        if is_valid && cursor.position() < bytes {
             let message = "the next startup truncates the bytes after the segment's last batch";
-            self.truncations.push(Finding::harmless(&path, Some(walk.position()), message));
+            self.truncations.push(Finding::harmless(&path, Some(cursor.position()), message));
         }
         Ok(())
     }

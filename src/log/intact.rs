@@ -4,7 +4,6 @@
 //! batch, the next position comes from that batch's header, from the index, or else from a search for a run of batches
 //! that no record could contain.
 
-use std::io;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -13,11 +12,9 @@ use streamkeeper_base::types::Offset;
 use streamkeeper_batch::BatchHeader;
 use streamkeeper_storage::disk::{Disk, DiskFile, OpenMode};
 
-use super::batch::{
-    BatchPosition, BatchSpan, HEADER_BYTES, HeaderWalk, WALK_WINDOW_BYTES, WalkError, crc_in_file_is_valid,
-    crc_is_valid,
-};
-use super::error::{LogError, try_alloc_buffer};
+use super::batch::{BatchPosition, BatchSpan, HEADER_BYTES};
+use super::cursor::{BatchCursor, WINDOW_BYTES, unobserved};
+use super::error::LogError;
 use super::index;
 
 /// Twice the default limit on the size of a batch. A run of batches this long is assumed to be real, because it is too
@@ -70,7 +67,7 @@ impl IntactBatches {
                 self.next = BatchPosition { position: position + batch.len() as u64, offset: offsets.end };
                 return Ok(Some((offsets, batch)));
             }
-            let Some(found) = self.search(start).map_err(LogError::io("read", &self.path))? else { break };
+            let Some(found) = self.search(start)? else { break };
             start = found;
         }
         Ok(None)
@@ -80,13 +77,11 @@ impl IntactBatches {
     fn follow(&self, start: BatchPosition) -> Result<Option<(u64, IntactBatch)>, LogError> {
         let mut candidate = Some(start);
         while let Some(current) = candidate {
-            let header = self.read(current.position, HEADER_BYTES as u64)?;
-            let following = header.and_then(|header| position_after(current, &header));
-            if let Some(following) = following
-                && let Some(batch) = self.read_batch(current, following)?
-            {
+            if let Some(batch) = self.read_batch(current)? {
                 return Ok(Some((current.position, batch)));
             }
+            let header = self.read(current.position, HEADER_BYTES)?;
+            let following = position_after(current, &header);
             let next_entry = self.indexed.partition_point(|entry| entry.position <= current.position);
             let indexed = self.indexed.get(next_entry).copied();
             // Skip the unreadable batch. Its header may be corrupt, whereas the index has a checksum, so follow the
@@ -99,49 +94,38 @@ impl IntactBatches {
         Ok(None)
     }
 
-    /// Returns the batch between two positions, if it is intact.
-    fn read_batch(&self, from: BatchPosition, to: BatchPosition) -> Result<Option<IntactBatch>, LogError> {
-        if to.position > self.bytes || to.offset > self.offsets.end {
-            return Ok(None);
-        }
-        let bytes = to.position - from.position;
+    /// A cursor that reads no more than the header or the batch that it is asked for.
+    fn cursor(&self, start: BatchPosition) -> BatchCursor {
+        BatchCursor::new(Arc::clone(&self.file), self.path.clone(), start, self.bytes).with_window(HEADER_BYTES)
+    }
 
-        // A corrupt length must not cause a large allocation.
-        if bytes > LARGE_BYTES {
-            let len = usize::try_from(bytes).unwrap_or(usize::MAX);
-            let is_valid =
-                crc_in_file_is_valid(&*self.file, from.position, len).map_err(LogError::io("read", &self.path))?;
-            if !is_valid {
-                return Ok(None);
-            }
-        }
-
-        let Some(batch) = self.read(from.position, bytes)? else { return Ok(None) };
-        let Ok(span) = BatchSpan::parse(&batch) else { return Ok(None) };
-        let offsets = span.base_offset..span.next_offset;
-        if offsets != (from.offset..to.offset) || !crc_is_valid(&batch) {
-            return Ok(None);
-        }
-        Ok(Some((offsets, batch)))
+    /// Returns the batch at `start`, if it is intact.
+    fn read_batch(&self, start: BatchPosition) -> Result<Option<IntactBatch>, LogError> {
+        let mut cursor = self.cursor(start);
+        let end = match cursor.next_batch(&unobserved) {
+            Ok(Some(batch)) if batch.span.next_offset <= self.offsets.end => batch.span.next_offset,
+            Ok(_) | Err(LogError::Corrupt { .. }) => return Ok(None),
+            Err(error) => return Err(error),
+        };
+        Ok(Some((start.offset..end, cursor.into_window())))
     }
 
     /// Finds the first run of valid headers after `corrupt` that reaches the end of the segment or spans
     /// [`LARGE_BYTES`]. Returns the start of that run.
-    fn search(&self, corrupt: BatchPosition) -> io::Result<Option<BatchPosition>> {
+    fn search(&self, corrupt: BatchPosition) -> Result<Option<BatchPosition>, LogError> {
         let mut position = corrupt.position + 1;
         while let Some(candidate) = self.find_header(position, corrupt.offset)? {
-            let file = Arc::clone(&self.file);
-            let mut walk = HeaderWalk::new(file, candidate.position, candidate.offset, self.bytes, HEADER_BYTES);
+            let mut cursor = self.cursor(candidate);
             // The position of the run's last batch. If the run breaks off, that batch's length may be wrong, so the
             // search resumes inside it.
             let mut last = candidate.position;
             loop {
-                match walk.next() {
+                match cursor.next() {
                     Ok(Some((at, _))) if at - candidate.position >= LARGE_BYTES => return Ok(Some(candidate)),
                     Ok(Some((at, _))) => last = at,
-                    Ok(None) if walk.offset() >= self.offsets.end => return Ok(Some(candidate)),
-                    Ok(None) | Err(WalkError::Corrupt { .. }) => break,
-                    Err(WalkError::Io(error)) => return Err(error),
+                    Ok(None) if cursor.offset() >= self.offsets.end => return Ok(Some(candidate)),
+                    Ok(None) | Err(LogError::Corrupt { .. }) => break,
+                    Err(error) => return Err(error),
                 }
             }
             position = last + 1;
@@ -150,13 +134,10 @@ impl IntactBatches {
     }
 
     /// Searches from `position` on for bytes that could be a batch header with a base offset above `after`.
-    fn find_header(&self, mut position: u64, after: Offset) -> io::Result<Option<BatchPosition>> {
+    fn find_header(&self, mut position: u64, after: Offset) -> Result<Option<BatchPosition>, LogError> {
         let is_in_range = |span: &BatchSpan| span.base_offset > after && span.base_offset < self.offsets.end;
         while position + HEADER_BYTES as u64 <= self.bytes {
-            let len = usize::try_from(self.bytes - position).unwrap_or(usize::MAX).min(WALK_WINDOW_BYTES);
-            let mut window = vec![0; len];
-            self.file.read_exact_at(&mut window, position)?;
-            for header in window.windows(HEADER_BYTES) {
+            for header in self.read(position, WINDOW_BYTES)?.windows(HEADER_BYTES) {
                 if let Ok(span) = BatchSpan::parse(header)
                     && is_in_range(&span)
                 {
@@ -168,14 +149,14 @@ impl IntactBatches {
         Ok(None)
     }
 
-    /// Reads `bytes` bytes at `position`. Returns `None` if the file is too short.
-    fn read(&self, position: u64, bytes: u64) -> Result<Option<Vec<u8>>, LogError> {
-        if position.checked_add(bytes).is_none_or(|end| end > self.bytes) {
-            return Ok(None);
+    /// Reads up to `bytes_max` bytes at `position`.
+    fn read(&self, position: u64, bytes_max: usize) -> Result<Vec<u8>, LogError> {
+        let remaining = usize::try_from(self.bytes.saturating_sub(position)).unwrap_or(usize::MAX);
+        let mut data = vec![0; remaining.min(bytes_max)];
+        if !data.is_empty() {
+            self.file.read_exact_at(&mut data, position).map_err(LogError::io("read", &self.path))?;
         }
-        let mut data = try_alloc_buffer(usize::try_from(bytes).unwrap_or(usize::MAX), &self.path)?;
-        self.file.read_exact_at(&mut data, position).map_err(LogError::io("read", &self.path))?;
-        Ok(Some(data))
+        Ok(data)
     }
 }
 

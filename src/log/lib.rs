@@ -28,11 +28,12 @@ mod aborted;
 mod backup;
 mod batch;
 mod batch_checker;
-mod batch_reader;
 mod bounds;
 mod checkpoint;
+mod chunks;
 mod codec;
 mod compact;
+mod cursor;
 mod epochs;
 mod error;
 mod fetch;
@@ -84,6 +85,7 @@ pub use backup::{SegmentFile, partition_dir};
 pub use batch_checker::BatchChecker;
 pub use bounds::Bounds;
 pub use checkpoint::Checkpoint;
+pub use chunks::{LogChunk, StoredBatch};
 pub use compact::{
     Announce, BackupLog, BackupSegment, CompactionError, CompactionPlan, CompactionSettings, CompactionSummary,
     DamagedLog, OpenBackupFile, Progress, Refill, RefillStep, SalvageSummary, salvage,

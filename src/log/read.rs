@@ -4,20 +4,15 @@
 //! never spans segments. The first batch may start before the requested offset, in which case clients skip its leading
 //! records.
 
-use std::sync::Arc;
-
-use bytes::Bytes;
 use streamkeeper_base::types::Offset;
-use streamkeeper_storage::disk::DiskFile;
 
-use super::batch::{BatchSpan, HEADER_BYTES, HeaderWalk, TRUSTED_BYTES_MAX, crc_in_file_is_valid, crc_is_valid};
-use super::error::{LogError, ReadError, try_alloc_buffer};
+use super::batch::{BatchPosition, BatchSpan, HEADER_BYTES, crc_is_valid};
+use super::cursor::{BatchCursor, SKIP_WINDOW_BYTES, WRONG_BASE_OFFSET, WRONG_CHECKSUM};
+use super::error::{LogError, ReadError};
+use super::index::IndexEntry;
 use super::partition::PartitionLog;
 use super::read_limit::{READ_BYTES_MAX, ReadBatches, ReadLimit};
 use super::segment::Segment;
-
-/// The typical distance from an index entry to the target batch.
-pub(super) const SKIP_WINDOW_BYTES: usize = 4096 + HEADER_BYTES;
 
 impl PartitionLog {
     /// Reads batches, starting with the one that contains `offset`. Only batches that lie entirely below both `upper`
@@ -79,19 +74,18 @@ impl PartitionLog {
 
     fn read_segment(
         &self,
-        segment: &Arc<Segment>,
+        segment: &Segment,
         offset: Offset,
         limit: ReadLimit,
         end: Offset,
         edit: &dyn Fn(&mut [u8]),
     ) -> Result<ReadBatches, LogError> {
-        let file = segment.open(self.location())?;
-        let segment_bytes = segment.info().bytes;
-        let (position, first) = self.find_batch(segment, &file, offset)?;
+        let mut cursor = self.cursor_near(segment, offset)?;
+        let (position, first) = cursor.find(offset)?;
         if first.next_offset > end {
             // The log's bounds always lie on batch boundaries. So either the caller's bound is inside a batch or the
             // header is corrupt. Verify the checksum to rule out corruption.
-            self.read_batch(segment, &file, position, &first)?;
+            cursor.verify(position, &first)?;
             return Ok(ReadBatches::empty(offset));
         }
 
@@ -100,12 +94,10 @@ impl PartitionLog {
             return Ok(ReadBatches::too_large(offset, first_bytes));
         }
 
-        let remaining = usize::try_from(segment_bytes.saturating_sub(position)).unwrap_or(usize::MAX);
-        let chunk_bytes = limit.max_bytes.min(READ_BYTES_MAX).max(first_bytes).min(remaining);
-        let path = segment.log_path(self.dir());
+        let chunk_bytes = limit.max_bytes.min(READ_BYTES_MAX).max(first_bytes).min(cursor.bytes_from(position));
         let buffers = &self.location().shared.read_buffers;
-        let mut chunk = buffers.take(chunk_bytes, &path)?;
-        file.read_exact_at(&mut chunk, position).map_err(LogError::io("read", &path))?;
+        let mut chunk = buffers.take(chunk_bytes, cursor.path())?;
+        cursor.read_into(&mut chunk, position)?;
 
         // A corrupt batch ends the read. It is an error only for a read that starts with that batch.
         let mut reason = "the batch changed while it was being read";
@@ -126,11 +118,11 @@ impl PartitionLog {
             }
             let (batch, _) = rest.split_at(bytes);
             if span.base_offset != next_offset {
-                reason = "the batch has an unexpected base offset";
+                reason = WRONG_BASE_OFFSET;
                 break;
             }
             if !crc_is_valid(batch) {
-                reason = "the checksum of the batch is wrong";
+                reason = WRONG_CHECKSUM;
                 break;
             }
             complete_bytes += bytes;
@@ -138,83 +130,24 @@ impl PartitionLog {
         }
 
         if complete_bytes == 0 {
-            return Err(LogError::Corrupt { path, offset: first.base_offset, position, reason });
+            return Err(cursor.corrupt_at(BatchPosition { position, offset: first.base_offset }, reason));
         }
         let used = complete_bytes + partial_bytes;
         edit(chunk.get_mut(..used).expect("the batches are part of the chunk"));
         Ok(ReadBatches::new(buffers.freeze(chunk, used), next_offset))
     }
 
-    /// Returns the position and span of the batch that contains `offset`, which must be in the segment.
-    pub(super) fn find_batch(
-        &self,
-        segment: &Segment,
-        file: &Arc<dyn DiskFile>,
-        offset: Offset,
-    ) -> Result<(u64, BatchSpan), LogError> {
+    /// Returns a cursor from which the batch that contains `offset` is a few batches away.
+    pub(super) fn cursor_near(&self, segment: &Segment, offset: Offset) -> Result<BatchCursor, LogError> {
         let entry = segment.floor_of_offset(self.location(), offset)?;
-        let start = segment.position_of(entry);
-        let end = segment.info().bytes;
-        let mut walk = HeaderWalk::new(Arc::clone(file), start.position, start.offset, end, SKIP_WINDOW_BYTES);
-        loop {
-            let next = walk.next().map_err(|error| error.in_file(&segment.log_path(self.dir())))?;
-            match next {
-                Some((_, span)) if span.next_offset <= offset => {}
-                Some((position, span)) => {
-                    // A valid header after the batch confirms its length, which saves reading the batch twice.
-                    if span.bytes as usize > TRUSTED_BYTES_MAX && walk.next().is_err() {
-                        self.verify_in_file(segment, &**file, position, &span)?;
-                    }
-                    return Ok((position, span));
-                }
-                None => {
-                    // Offsets have no gaps, so the walk can only end before `offset` if a corrupt header understates
-                    // its batch's offset range.
-                    let path = segment.log_path(self.dir());
-                    let position = walk.position();
-                    let reason = "the last batch ends too early";
-                    return Err(LogError::Corrupt { path, offset: walk.offset(), position, reason });
-                }
-            }
-        }
+        Ok(self.cursor_at(segment, entry)?.with_window(SKIP_WINDOW_BYTES))
     }
 
-    /// Verifies a batch's checksum without a buffer of its size.
-    fn verify_in_file(
-        &self,
-        segment: &Segment,
-        file: &dyn DiskFile,
-        position: u64,
-        span: &BatchSpan,
-    ) -> Result<(), LogError> {
-        let path = segment.log_path(self.dir());
-        let is_valid =
-            crc_in_file_is_valid(file, position, span.bytes as usize).map_err(LogError::io("read", &path))?;
-        if !is_valid {
-            let reason = "the checksum of the batch is wrong";
-            return Err(LogError::Corrupt { path, offset: span.base_offset, position, reason });
-        }
-        Ok(())
-    }
-
-    /// Reads and verifies one complete batch.
-    pub(super) fn read_batch(
-        &self,
-        segment: &Segment,
-        file: &Arc<dyn DiskFile>,
-        position: u64,
-        span: &BatchSpan,
-    ) -> Result<Bytes, LogError> {
-        if span.bytes as usize > TRUSTED_BYTES_MAX {
-            self.verify_in_file(segment, &**file, position, span)?;
-        }
-        let path = segment.log_path(self.dir());
-        let mut batch = try_alloc_buffer(span.bytes as usize, &path)?;
-        file.read_exact_at(&mut batch, position).map_err(LogError::io("read", &path))?;
-        if BatchSpan::parse(&batch).ok() != Some(*span) || !crc_is_valid(&batch) {
-            let reason = "the checksum of the batch is wrong";
-            return Err(LogError::Corrupt { path, offset: span.base_offset, position, reason });
-        }
-        Ok(batch.into())
+    /// Returns a cursor over a segment's batches, from one of its index entries on.
+    pub(super) fn cursor_at(&self, segment: &Segment, entry: IndexEntry) -> Result<BatchCursor, LogError> {
+        let file = segment.open(self.location())?;
+        let info = segment.info();
+        let cursor = BatchCursor::new(file, segment.log_path(self.dir()), segment.position_of(entry), info.bytes);
+        Ok(cursor.ending_at(info.next_offset))
     }
 }

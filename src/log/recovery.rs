@@ -398,7 +398,7 @@ impl PartitionPlan {
 
         let file = disk.open(&path, OpenMode::Read).map_err(LogError::io("open", &path))?;
         let start = checkpointed.unwrap_or(SegmentInfo::empty(name.base_offset));
-        let info = index::scan(file, start, end, &mut Vec::new()).map_err(|error| error.in_file(&path))?;
+        let info = index::scan(file, &path, start, end, &mut Vec::new())?;
         if info.largest_timestamp() == UNKNOWN_TIMESTAMP {
             warn!(
                 path = %path.display(),

@@ -11,10 +11,10 @@ use streamkeeper_base::types::{Offset, TimestampMs};
 use streamkeeper_batch::{BatchError, BatchHeader, RecordStream};
 use streamkeeper_platform::budget::Budget;
 
-use super::batch::{BatchPosition, BatchSpan, HeaderWalk, WALK_WINDOW_BYTES};
+use super::batch::{BatchPosition, BatchSpan};
+use super::cursor::{BatchCursor, unobserved};
 use super::error::{LogError, ReadError};
 use super::partition::PartitionLog;
-use super::read::SKIP_WINDOW_BYTES;
 use super::segment::Segment;
 use super::segment_info::LargestTimestamp;
 
@@ -101,13 +101,11 @@ impl PartitionLog {
             let Some(segment) = self.segment_of(offset).filter(|_| offset < range.end) else {
                 return Ok(NextRecords { offset, timestamp: None });
             };
-            let entry = segment.floor_of_offset(self.location(), offset)?;
-            let mut scan = self.scan(&segment, segment.position_of(entry), OffsetRange { start: offset, ..range })?;
             // Usually the first batch in the range is the result.
-            scan.walk.window_bytes = SKIP_WINDOW_BYTES;
+            let mut scan = self.scan(self.cursor_near(&segment, offset)?, OffsetRange { start: offset, ..range });
             for _ in 0..SKIPPED_BATCHES_MAX {
                 let Some((position, batch)) = scan.next()? else { break };
-                let header = scan.walk.header(position);
+                let header = scan.cursor.header(position);
                 let is_aborted = batch.next_offset <= bounds.last_stable_offset
                     && self.aborted_txns(batch.base_offset, batch.next_offset).iter().any(|txn| txn.contains(&header));
                 if header.record_count > 0 && !header.attributes.is_control() && !is_aborted {
@@ -148,7 +146,7 @@ impl PartitionLog {
         range: OffsetRange,
     ) -> Result<Option<TimestampOffset>, LogError> {
         let entry = segment.floor_of_timestamp(self.location(), timestamp)?;
-        self.scan(segment, segment.position_of(entry), range)?.first_at_least(timestamp)
+        self.scan(self.cursor_at(segment, entry)?, range).first_at_least(timestamp)
     }
 
     /// Finds the record with the largest timestamp in the part of `segment` that lies within `range`.
@@ -159,12 +157,12 @@ impl PartitionLog {
         range: OffsetRange,
     ) -> Result<Option<TimestampOffset>, LogError> {
         if range.start <= largest.batch_offset && largest.batch_offset < range.end {
-            let file = segment.open(self.location())?;
-            let (position, batch) = self.find_batch(segment, &file, largest.batch_offset)?;
+            let mut cursor = self.cursor_near(segment, largest.batch_offset)?;
+            let (position, batch) = cursor.find(largest.batch_offset)?;
             if batch.next_offset <= range.end {
                 let one_batch = OffsetRange { start: range.start, end: batch.next_offset };
-                let from = BatchPosition { position, offset: batch.base_offset };
-                return self.scan(segment, from, one_batch)?.first_at_least(largest.timestamp);
+                cursor.seek(BatchPosition { position, offset: batch.base_offset });
+                return self.scan(cursor, one_batch).first_at_least(largest.timestamp);
             }
         }
 
@@ -174,7 +172,7 @@ impl PartitionLog {
             return self.largest_before_end(segment, range);
         }
         let entry = segment.floor_of_offset(self.location(), range.start)?;
-        self.scan(segment, segment.position_of(entry), range)?.largest()
+        self.scan(self.cursor_at(segment, entry)?, range).largest()
     }
 
     /// Finds the largest timestamp in a segment whose start is within `range` but whose end is not. The last index
@@ -182,7 +180,7 @@ impl PartitionLog {
     /// on are scanned.
     fn largest_before_end(&self, segment: &Segment, range: OffsetRange) -> Result<Option<TimestampOffset>, LogError> {
         let last_entry = segment.floor_of_offset(self.location(), range.end)?;
-        let largest_after_entry = self.scan(segment, segment.position_of(last_entry), range)?.largest()?;
+        let largest_after_entry = self.scan(self.cursor_at(segment, last_entry)?, range).largest()?;
         let largest_before_entry = last_entry.largest_before;
         let is_largest_after_entry = largest_after_entry.is_some_and(|record| record.timestamp > largest_before_entry);
         if largest_before_entry.0 < 0 || is_largest_after_entry {
@@ -192,82 +190,49 @@ impl PartitionLog {
         Ok(record.or(largest_after_entry))
     }
 
-    fn scan<'a>(
-        &'a self,
-        segment: &'a Segment,
-        from: BatchPosition,
-        range: OffsetRange,
-    ) -> Result<RangeScan<'a>, LogError> {
-        let file = segment.open(self.location())?;
-        let info = segment.info();
-        let walk = HeaderWalk::new(file, from.position, from.offset, info.bytes, WALK_WINDOW_BYTES);
-        Ok(RangeScan { log: self, segment, walk, end: info.next_offset, range })
+    fn scan(&self, cursor: BatchCursor, range: OffsetRange) -> RangeScan<'_> {
+        RangeScan { cursor, range, memory: self.memory() }
     }
 }
 
 /// A scan over the batches of one segment that lie within an offset range.
 struct RangeScan<'a> {
-    log: &'a PartitionLog,
-    segment: &'a Segment,
-    walk: HeaderWalk,
-    /// The segment's end offset.
-    end: Offset,
+    cursor: BatchCursor,
     range: OffsetRange,
+    memory: &'a Budget,
 }
 
 impl RangeScan<'_> {
     fn next(&mut self) -> Result<Option<(u64, BatchSpan)>, LogError> {
         loop {
-            let next = self.walk.next().map_err(|error| error.in_file(&self.segment.log_path(self.log.dir())))?;
-            match next {
+            match self.cursor.next()? {
                 Some((_, batch)) if batch.next_offset <= self.range.start => {}
                 Some((position, batch)) if batch.next_offset > self.range.end => {
-                    self.verify_crc(position, &batch)?;
+                    self.cursor.verify(position, &batch)?;
                     return Ok(None);
-                }
-                None if self.walk.offset() != self.end => {
-                    let offset = self.walk.offset();
-                    let position = self.walk.position();
-                    return Err(self.corruption_error(offset, position, "the last batch ends too early"));
                 }
                 next => return Ok(next),
             }
         }
     }
 
-    /// Verifies the batch's checksum, so that a corrupt header is never trusted.
-    fn verify_crc(&self, position: u64, span: &BatchSpan) -> Result<(), LogError> {
-        let checked = self.walk.has_valid_crc(position, span);
-        let is_valid = checked.map_err(|error| error.in_file(&self.segment.log_path(self.log.dir())))?;
-        if is_valid {
-            return Ok(());
-        }
-        Err(self.corruption_error(span.base_offset, position, "the checksum of the batch is wrong"))
-    }
-
-    fn corruption_error(&self, offset: Offset, position: u64, reason: &'static str) -> LogError {
-        LogError::Corrupt { path: self.segment.log_path(self.log.dir()), offset, position, reason }
-    }
-
     /// Returns the batch's first record that is within the range and satisfies `predicate`.
     fn find_record(
-        &self,
+        &mut self,
         position: u64,
         span: &BatchSpan,
         predicate: impl FnMut(TimestampOffset) -> bool,
     ) -> Result<Option<TimestampOffset>, LogError> {
-        let batch = self.log.read_batch(self.segment, self.walk.file(), position, span)?;
-        let result = find_record(&batch, self.range.start, self.log.memory(), predicate);
-        result.map_err(|error| {
-            LogError::from_batch_error(self.segment.log_path(self.log.dir()), span.base_offset, position, &error)
-        })
+        let batch = self.cursor.read(position, *span, &unobserved)?;
+        let result = find_record(&batch.header, batch.bytes, self.range.start, self.memory, predicate);
+        result.map_err(|error| LogError::from_batch_error(self.cursor.path().into(), span.base_offset, position, &error))
     }
 
     /// The first record that has at least this timestamp.
     fn first_at_least(mut self, timestamp: TimestampMs) -> Result<Option<TimestampOffset>, LogError> {
         while let Some((position, batch)) = self.next()? {
             if batch.max_timestamp < timestamp {
-                self.verify_crc(position, &batch)?;
+                self.cursor.verify(position, &batch)?;
                 continue;
             }
             // The header's maximum timestamp may exceed that of every record. In that case the search continues with
@@ -294,7 +259,7 @@ impl RangeScan<'_> {
                     false
                 })?;
             } else {
-                self.verify_crc(position, &batch)?;
+                self.cursor.verify(position, &batch)?;
             }
         }
         Ok(best)
@@ -303,13 +268,13 @@ impl RangeScan<'_> {
 
 /// Streams a batch's records and returns the first match at or after `start`. Memory use is independent of record size.
 fn find_record(
+    header: &BatchHeader,
     batch: &[u8],
     start: Offset,
     memory: &Budget,
     mut predicate: impl FnMut(TimestampOffset) -> bool,
 ) -> Result<Option<TimestampOffset>, BatchError> {
-    let header = BatchHeader::parse(batch)?;
-    let mut records = RecordStream::new(&header, batch, memory)?;
+    let mut records = RecordStream::new(header, batch, memory)?;
     while let Some(record) = records.next(|_| ())? {
         let offset = record.offset;
         let candidate = TimestampOffset { offset, timestamp: record.timestamp };

@@ -14,8 +14,8 @@ use std::sync::Arc;
 use streamkeeper_base::types::{ExpiryTime, Offset, TimestampMs};
 use streamkeeper_storage::disk::OpenMode;
 
-use super::batch::{BatchSpan, HeaderWalk, WALK_WINDOW_BYTES};
-use super::batch_reader::BatchReader;
+use super::batch::BatchSpan;
+use super::cursor::BatchCursor;
 use super::error::LogError;
 use super::index::{self, DEFAULT_INTERVAL_BYTES, IndexEntry};
 use super::index_file;
@@ -66,8 +66,7 @@ impl PartitionLog {
         let info = segment.info();
         let is_worthwhile = |freed: u64| freed >= FREED_BYTES_MIN.max(info.bytes.saturating_sub(freed) / copy_factor);
         if bounds.log_start > info.base_offset {
-            let file = segment.open(self.location())?;
-            let (position, first) = self.find_batch(&segment, &file, bounds.log_start)?;
+            let (position, first) = self.cursor_near(&segment, bounds.log_start)?.find(bounds.log_start)?;
             if is_worthwhile(position) {
                 if !segment.is_closed() {
                     return Ok(Some(TrimStep::Roll(info.base_offset)));
@@ -109,9 +108,7 @@ impl PartitionLog {
             return Ok(());
         }
 
-        let original_file = original.open(self.location())?;
-        let (_, first_kept) = self.find_batch(&original, &original_file, start)?;
-        drop(original_file);
+        let (_, first_kept) = self.cursor_near(&original, start)?.find(start)?;
         let base_offset = first_kept.base_offset;
         if base_offset == original.base_offset() {
             return Ok(());
@@ -183,13 +180,10 @@ impl PartitionLog {
     /// Returns the start position and span of the batch that contains the byte at `position`.
     fn batch_at(&self, segment: &Segment, position: u64) -> Result<Option<(u64, BatchSpan)>, LogError> {
         let entry = segment.floor_of_position(self.location(), position)?;
-        let start = segment.position_of(entry);
-        let file = segment.open(self.location())?;
-        let end = segment.info().bytes;
-        let mut walk = HeaderWalk::new(file, start.position, start.offset, end, WALK_WINDOW_BYTES);
+        let mut cursor = self.cursor_at(segment, entry)?;
         loop {
-            let batch = walk.next().map_err(|error| error.in_file(&segment.log_path(self.dir())))?;
-            if batch.is_none() || walk.position() > position {
+            let batch = cursor.next()?;
+            if batch.is_none() || cursor.position() > position {
                 return Ok(batch);
             }
         }
@@ -204,24 +198,19 @@ impl PartitionLog {
         proceed: &dyn Fn(usize) -> bool,
     ) -> Result<(SegmentInfo, Vec<IndexEntry>), TrimError> {
         let disk = &*self.location().shared.disk;
-        let source = original.log_path(self.dir());
-        let mut batches = BatchReader::open(disk, &source, original.info())?;
+        let mut batches = BatchCursor::open_whole(disk, &original.log_path(self.dir()), &original.info())?;
         let file = disk.open(path, OpenMode::CreateNew).map_err(LogError::io("create", path))?;
         let mut info = SegmentInfo::empty(base_offset);
         let mut entries = Vec::new();
         let mut pending = Vec::new();
         let end = original.info().next_offset;
         let before_read = |_| if proceed(0) { Ok(()) } else { Err(TrimError::Interrupted) };
-        while let Some(batch) = batches.next(&before_read)? {
-            let offset = batch.header.base_offset;
-            let position = batch.position;
-            if offset < base_offset {
+        while let Some(batch) = batches.next_batch(&before_read)? {
+            if batch.span.base_offset < base_offset {
                 continue;
             }
-            let span = BatchSpan::parse(batch.bytes);
-            let span = span.map_err(|reason| LogError::Corrupt { path: source.clone(), offset, position, reason })?;
-            index::note_batch(&mut entries, &info, &span, DEFAULT_INTERVAL_BYTES);
-            info.add(&span);
+            index::note_batch(&mut entries, &info, &batch.span, DEFAULT_INTERVAL_BYTES);
+            info.add(&batch.span);
             pending.extend_from_slice(batch.bytes);
             if pending.len() >= WRITE_BYTES || info.next_offset == end {
                 file.write_all_at(&pending, info.bytes - pending.len() as u64).map_err(LogError::io("write", path))?;

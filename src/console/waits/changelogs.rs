@@ -4,7 +4,7 @@
 //! The name alone is not enough, because any consumer may read a topic that is named like a changelog.
 
 use streamkeeper_batch::{BatchHeader, FieldKind, RecordStream};
-use streamkeeper_log::{PartitionLog, ReadLimit};
+use streamkeeper_log::PartitionLog;
 use streamkeeper_platform::budget::in_place;
 use streamkeeper_state::coordinator::{Details, GroupDescription};
 
@@ -13,7 +13,7 @@ const FAUST: &str = "faust";
 /// Quix Streams puts this header on every changelog record.
 const QUIX_HEADER: &[u8] = b"__column_family__";
 /// How much of a log is read at a time.
-const READ_LIMIT: ReadLimit = ReadLimit { max_bytes: 64 * 1024, at_least_one: true, allow_partial: false };
+const READ_BYTES: usize = 64 * 1024;
 
 /// Whether `topic` is one of the group's own changelogs. Called only for topics in which the group has no committed
 /// offset.
@@ -57,20 +57,12 @@ fn is_faust(group: &GroupDescription) -> bool {
 /// not skip it.
 fn is_written_by_quix(log: &PartitionLog) -> bool {
     let bounds = log.bounds();
-    let mut next = bounds.log_start;
     // Compaction may leave empty batches and transaction markers before the first record.
-    while next < bounds.high_watermark {
-        let Ok(read) = log.read(next, READ_LIMIT, bounds.high_watermark) else { return false };
-        if read.next_offset <= next {
-            break;
+    for chunk in log.chunks(bounds.log_start..bounds.high_watermark, READ_BYTES).map_while(Result::ok) {
+        let first = chunk.batches().find(|batch| !batch.header.attributes.is_control() && batch.header.record_count > 0);
+        if let Some(batch) = first {
+            return starts_with_quix_record(log, &batch.header, batch.bytes);
         }
-        for batch in streamkeeper_batch::split(&read.bytes) {
-            let Ok((header, batch)) = batch else { return false };
-            if !header.attributes.is_control() && header.record_count > 0 {
-                return starts_with_quix_record(log, &header, batch);
-            }
-        }
-        next = read.next_offset;
     }
     false
 }

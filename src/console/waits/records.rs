@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 
 use streamkeeper_base::types::{MetadataImage, Offset, TopicId, TopicPartition};
 use streamkeeper_batch::{BatchHeader, RecordStream};
-use streamkeeper_log::{Bounds, Logs, PartitionLog, ReadLimit};
+use streamkeeper_log::{Bounds, Logs, PartitionLog};
 use streamkeeper_platform::budget::in_place;
 
 /// How much of a log is read at a time.
-const READ_LIMIT: ReadLimit = ReadLimit { max_bytes: 1024 * 1024, at_least_one: true, allow_partial: false };
+const READ_BYTES: usize = 1024 * 1024;
 /// Counting continues up to this many records even if the wait requires fewer, so that tests get an exact total for a
 /// small topic.
 pub const COUNT_LIMIT_MIN: u64 = 100_000;
@@ -90,23 +90,13 @@ pub(crate) async fn has_records_from(log: &PartitionLog, from: Offset) -> bool {
 async fn count(log: &PartitionLog, from: Offset, to: Offset, target: u64) -> Option<(u64, Offset)> {
     let mut records = 0u64;
     let mut next = from;
-    while next < to && records < target {
-        let read = match log.read_from_memory(next, READ_LIMIT, to).ok()? {
-            Some(read) => read,
-            None => in_place(true, || log.read(next, READ_LIMIT, to)).ok()?,
-        };
-        if read.next_offset <= next {
-            break;
+    let mut chunks = log.chunks(from..to, READ_BYTES);
+    while records < target {
+        let Some(chunk) = chunks.next().transpose().ok()? else { break };
+        for batch in chunk.visible_batches() {
+            records = records.saturating_add(count_in_batch(log, &batch.header, batch.bytes, from)?);
         }
-        let aborted = log.aborted_txns(next, read.next_offset);
-        for batch in streamkeeper_batch::split(&read.bytes) {
-            let (header, batch) = batch.ok()?;
-            let is_aborted = aborted.iter().any(|aborted| aborted.contains(&header));
-            if !header.attributes.is_control() && !is_aborted {
-                records = records.saturating_add(count_in_batch(log, &header, batch, from)?);
-            }
-        }
-        next = read.next_offset;
+        next = chunk.next_offset;
         tokio::task::yield_now().await;
     }
     Some((records, next))

@@ -12,7 +12,7 @@ use streamkeeper_base::types::Offset;
 use streamkeeper_storage::disk::{Disk, OpenMode};
 
 use super::output::{OutputSegment, TempFile};
-use crate::batch::{HeaderWalk, WALK_WINDOW_BYTES, WalkError};
+use crate::cursor::BatchCursor;
 use crate::error::LogError;
 use crate::index::DEFAULT_INTERVAL_BYTES;
 use crate::intact::IntactBatches;
@@ -252,19 +252,15 @@ impl ExpectedSegment {
     /// offset after the file's last readable batch, which may be beyond the segment's end.
     fn readable_end_if_intact(&self, disk: &dyn Disk, dir: &Path) -> Result<Option<Offset>, LogError> {
         let Some(bytes) = self.bytes else { return Ok(None) };
-        let path = self.name.path(dir, FileKind::Log);
-        let file = disk.open(&path, OpenMode::Read).map_err(LogError::io("open", &path))?;
-        let mut walk = HeaderWalk::new(file, 0, self.name.base_offset, bytes, WALK_WINDOW_BYTES);
+        let mut cursor = BatchCursor::open(disk, &self.name.path(dir, FileKind::Log), self.name.base_offset, bytes)?;
         let mut is_intact = false;
         loop {
-            let readable_end = walk.offset();
+            let readable_end = cursor.offset();
             is_intact |= readable_end == self.end;
-            let is_valid = match walk.next() {
-                Ok(Some((position, span))) => {
-                    walk.has_valid_crc(position, &span).map_err(|error| error.in_file(&path))?
-                }
-                Err(error @ WalkError::Io(_)) => return Err(error.in_file(&path)),
-                Ok(None) | Err(WalkError::Corrupt { .. }) => false,
+            let is_valid = match cursor.next() {
+                Ok(Some((position, span))) => cursor.has_valid_crc(position, &span)?,
+                Ok(None) | Err(LogError::Corrupt { .. }) => false,
+                Err(error) => return Err(error),
             };
             if !is_valid {
                 return Ok(is_intact.then_some(readable_end));

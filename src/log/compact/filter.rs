@@ -4,7 +4,7 @@ use streamkeeper_batch::{BatchError, RecordStream, retain};
 
 use super::marks::{Marks, Ordinal};
 use super::{CompactionError, CompactionRun};
-use crate::batch_reader::{Batch, BatchReader};
+use crate::cursor::{Batch, BatchCursor};
 use crate::segment_info::SegmentInfo;
 
 /// The part of a batch that survives compaction.
@@ -37,11 +37,11 @@ impl Filter<'_> {
     pub(super) fn apply(
         &self,
         info: &SegmentInfo,
-        batches: &mut BatchReader,
+        batches: &mut BatchCursor,
         mut ordinal: Ordinal,
         mut visit: impl FnMut(&Batch<'_>, Ordinal, Option<&[u8]>) -> Result<(), CompactionError>,
     ) -> Result<(), CompactionError> {
-        while let Some(batch) = batches.next(&|bytes| self.run.before_read(bytes))? {
+        while let Some(batch) = batches.next_batch(&|bytes| self.run.before_read(bytes))? {
             match self.filter_batch(&batch, ordinal) {
                 Ok(Retained::All) => visit(&batch, ordinal, Some(batch.bytes))?,
                 Ok(Retained::Partial(retained)) => visit(&batch, ordinal, Some(&retained))?,

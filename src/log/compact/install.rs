@@ -10,7 +10,7 @@ use streamkeeper_storage::disk::OpenMode;
 
 use super::output::{OutputSegment, TempFile};
 use super::{CompactionError, CompactionRun};
-use crate::batch::{HeaderWalk, WALK_WINDOW_BYTES};
+use crate::cursor::BatchCursor;
 use crate::error::LogError;
 use crate::index::{self, IndexEntry};
 use crate::index_file;
@@ -64,12 +64,11 @@ impl CompactionRun<'_> {
     /// Renames a segment that has nothing to remove, so that its name marks it as compacted.
     pub(super) fn mark_compacted(&self, old: &SegmentInfo) -> Result<(), CompactionError> {
         let path = self.path_of(old, FileKind::Log);
-        let file = self.disk().open(&path, OpenMode::Read).map_err(LogError::io("open", &path))?;
-        let mut walk = HeaderWalk::new(file, 0, old.base_offset, old.bytes, WALK_WINDOW_BYTES);
+        let mut cursor = BatchCursor::open(&**self.disk(), &path, old.base_offset, old.bytes)?;
         let mut info = SegmentInfo { compactions: 1, ..SegmentInfo::empty(old.base_offset) };
         let mut entries = Vec::new();
         let interval = self.index_interval(old.bytes);
-        while let Some((_, span)) = walk.next().map_err(|error| error.in_file(&path))? {
+        while let Some((_, span)) = cursor.next()? {
             index::note_batch(&mut entries, &info, &span, interval);
             info.add(&span);
         }

@@ -47,7 +47,7 @@ use streamkeeper_batch::BatchError;
 use streamkeeper_platform::budget::{Purpose, Reservation};
 use streamkeeper_storage::disk::Disk;
 
-use super::batch_reader::{Batch, BatchReader};
+use super::cursor::{Batch, BatchCursor};
 use super::error::LogError;
 use super::index::IndexEntry;
 use super::names::FileKind;
@@ -325,8 +325,8 @@ impl CompactionRun<'_> {
         info.name().path(self.log.dir(), kind)
     }
 
-    fn open(&self, info: &SegmentInfo) -> Result<BatchReader, LogError> {
-        let batches = BatchReader::open(&**self.disk(), &self.path_of(info, FileKind::Log), *info)?;
+    fn open(&self, info: &SegmentInfo) -> Result<BatchCursor, LogError> {
+        let batches = BatchCursor::open_whole(&**self.disk(), &self.path_of(info, FileKind::Log), info)?;
         Ok(batches.limited_to(self.log.memory().operation_bytes_max()))
     }
 

@@ -8,6 +8,7 @@ use super::filter::{Filter, Horizons};
 use super::marks::{Marks, Ordinal, SourceSegment};
 use super::output::OutputSegment;
 use super::{CompactionError, CompactionRun, CompactionSummary, SpaceGuard};
+use crate::batch::BatchPosition;
 use crate::batch::{BatchSpan, HEADER_BYTES};
 use crate::index::{self, IndexEntry};
 use crate::segment_info::SegmentInfo;
@@ -301,7 +302,7 @@ impl SegmentRewriter<'_> {
         guard: SpaceGuard,
     ) -> Result<(), CompactionError> {
         let mut batches = self.run.open(&source.info)?;
-        batches.seek(start.prefix.bytes, start.prefix.next_offset);
+        batches.seek(BatchPosition { position: start.prefix.bytes, offset: start.prefix.next_offset });
         let filter = Filter { run: self.run, marks: self.marks, horizons };
         filter.apply(&source.info, &mut batches, start.ordinal, |_, _, kept| {
             if let Some(kept) = kept {

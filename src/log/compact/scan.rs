@@ -12,7 +12,7 @@ use super::offset_map::{Entry, HashSlice, KeyHasher, OffsetMap};
 use super::spill::{ENTRY_BYTES, Spill};
 use super::txns::{BatchStatus, TxnTracker};
 use super::{BUFFER_BYTES, CompactionError, CompactionRun};
-use crate::batch_reader::Batch;
+use crate::cursor::Batch;
 use crate::error::LogError;
 use crate::segment_info::SegmentInfo;
 
@@ -43,7 +43,7 @@ impl CompactionRun<'_> {
         while let Some((info, later)) = window.later.split_first() {
             let start = end;
             let mut batches = self.open(info)?;
-            while let Some(Batch { header, .. }) = batches.next(&|bytes| self.before_read(bytes))? {
+            while let Some(Batch { header, .. }) = batches.next_batch(&|bytes| self.before_read(bytes))? {
                 let ordinal = end;
                 end = ordinal.after(&header);
                 if end.record > bits_max {
@@ -128,7 +128,7 @@ impl CompactionRun<'_> {
         let mut pass = KeyPass { run: self, slice, hasher: KeyHasher::new(&self.hash_seeds), entries: Vec::new() };
         for (info, mut ordinal) in window.segments() {
             let mut batches = self.open(&info)?;
-            while let Some(batch) = batches.next(&|bytes| self.before_read(bytes))? {
+            while let Some(batch) = batches.next_batch(&|bytes| self.before_read(bytes))? {
                 let status = txns.classify(&batch.header);
                 if status == BatchStatus::Live {
                     let keys_fit = pass.read(&info, &batch, ordinal, keys, marks)?;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use streamkeeper_base::types::topic_names::OFFSETS_TOPIC;
 use streamkeeper_base::types::{ErrorCode, Offset};
 use streamkeeper_batch::RecordIter;
-use streamkeeper_log::{PartitionLog, ReadError, ReadLimit};
+use streamkeeper_log::{PartitionLog, ReadError, StoredBatch};
 use streamkeeper_state::coordinator::offsets_topic::{PAGE_BYTES, SeenKeys};
 use tokio::sync::{mpsc, oneshot};
 
@@ -23,8 +23,6 @@ use crate::{Handle, Unavailable, calls};
 pub(crate) const READERS_QUEUED_MAX: usize = 256;
 /// How long a reader waits, in real time. It is well below the request timeout of clients.
 const WAIT_MAX: Duration = Duration::from_secs(10);
-/// How much of a log is read at a time.
-const READ_LIMIT: ReadLimit = ReadLimit { max_bytes: PAGE_BYTES, at_least_one: true, allow_partial: false };
 
 impl Handle {
     /// Waits until `__consumer_offsets` reflects all acknowledged changes, and keeps it so for the next minutes.
@@ -115,29 +113,28 @@ async fn append_tombstones(handle: &Handle, log: Arc<PartitionLog>) -> Result<()
 ///
 /// Each range is handled on its own, to bound the memory. A key whose tombstone is in a later range therefore gets a
 /// second tombstone, which is harmless.
-fn read_keys(log: &PartitionLog, mut next: Offset, end: Offset) -> Result<(SeenKeys, Offset), ErrorCode> {
+fn read_keys(log: &PartitionLog, from: Offset, end: Offset) -> Result<(SeenKeys, Offset), ErrorCode> {
     let mut keys = SeenKeys::default();
-    while next < end && !keys.is_full() {
-        let read = log.read(next, READ_LIMIT, end).map_err(|error| {
+    for chunk in log.chunks(from..end, PAGE_BYTES) {
+        let chunk = chunk.map_err(|error| {
             if let ReadError::Log(cause) = &error {
                 log.report(cause);
             }
             ErrorCode::KafkaStorageError
         })?;
-        for parsed in streamkeeper_batch::split(&read.bytes) {
-            // `READ_LIMIT` allows no partial batch, so an error means corruption.
-            let (header, batch) = parsed.map_err(|_| ErrorCode::KafkaStorageError)?;
+        for StoredBatch { header, bytes, .. } in chunk.batches() {
             // Skip the records that cannot be read. The broker's own batches are uncompressed and well-formed, so such
             // records can only come from an administrator's producer.
-            let records = streamkeeper_batch::records(&header, batch, batch.len()).unwrap_or_default();
+            let records = streamkeeper_batch::records(&header, bytes, bytes.len()).unwrap_or_default();
             for record in RecordIter::new(&header, &records).map_while(Result::ok) {
                 keys.add(record.key.unwrap_or_default(), record.value.is_none());
             }
         }
-        // A read that makes no progress ends the scan.
-        next = if read.next_offset > next { read.next_offset } else { end };
+        if keys.is_full() {
+            return Ok((keys, chunk.next_offset));
+        }
     }
-    Ok((keys, next))
+    Ok((keys, end))
 }
 
 async fn submit(handle: &Handle, input: Input) -> Result<Output, ErrorCode> {

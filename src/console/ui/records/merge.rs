@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use streamkeeper_batch::BatchHeader;
 use streamkeeper_http::responses::HttpError;
-use streamkeeper_log::{PartitionLog, ReadBatches};
+use streamkeeper_log::{LogChunk, PartitionLog};
 
 use super::cursor::Position;
 use super::reader::{READ_BYTES, Reader, Visited, unreadable};
@@ -200,7 +200,7 @@ impl PartitionScan {
     }
 
     /// Reads batches that reach up to the position. The span adapts to the number of offsets that fit into one read.
-    fn read_before(&mut self, log: &PartitionLog, reader: &mut Reader) -> Result<ReadBatches, HttpError> {
+    fn read_before(&mut self, log: &PartitionLog, reader: &mut Reader) -> Result<LogChunk, HttpError> {
         let before = self.scanned.offset;
         // The span doubles for the next call, unless this call has to shrink it.
         let mut growth = 2;

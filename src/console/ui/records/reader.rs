@@ -5,7 +5,7 @@ use std::ops::{ControlFlow, Range};
 use streamkeeper_base::types::Offset;
 use streamkeeper_batch::{BatchHeader, Chunk, FieldKind, RecordInfo, RecordStream};
 use streamkeeper_http::responses::HttpError;
-use streamkeeper_log::{PartitionLog, ReadBatches, ReadLimit};
+use streamkeeper_log::{LogChunk, PartitionLog};
 
 use super::limits::Limits;
 
@@ -127,14 +127,12 @@ impl Reader {
 
     /// Reads at least the batch that contains `offset`, which must be below the high watermark. Such a batch always
     /// exists, because compaction covers removed ranges with empty batches.
-    pub(super) fn read(&mut self, log: &PartitionLog, offset: i64, max_bytes: usize) -> Result<ReadBatches, HttpError> {
+    pub(super) fn read(&mut self, log: &PartitionLog, offset: i64, max_bytes: usize) -> Result<LogChunk, HttpError> {
         self.work += READ_WORK;
-        let limit = ReadLimit { max_bytes, at_least_one: true, allow_partial: false };
-        let batches = log.read(Offset(offset), limit, Offset(i64::MAX)).map_err(|error| unreadable(log, error))?;
-        if batches.next_offset.0 <= offset {
+        let Some(chunk) = log.chunks(Offset(offset)..Offset(i64::MAX), max_bytes).next() else {
             return Err(unreadable(log, format!("no batch contains offset {offset}")));
-        }
-        Ok(batches)
+        };
+        chunk.map_err(|error| unreadable(log, error))
     }
 
     /// Calls `visit` for each record of `batches` within `offsets`, except transaction markers. If `visit` breaks,

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 use streamkeeper_base::types::{ClusterId, Lsn, Offset, TimestampMs, TopicId, TopicPartition};
-use streamkeeper_batch::{BatchBuilder, BatchError, BatchHeader, set_leader_epoch, split};
-use streamkeeper_log::{DirStatus, LogOptions, LogWriter, Logs, ReadLimit, RecoveredOffsets, SegmentSettings};
+use streamkeeper_batch::{BatchBuilder, BatchError, BatchHeader, set_leader_epoch};
+use streamkeeper_log::{DirStatus, LogOptions, LogWriter, Logs, RecoveredOffsets, SegmentSettings};
 use streamkeeper_platform::clock::Clock;
 use streamkeeper_storage::disk::{Disk, RealDisk, shell_path};
 use streamkeeper_storage::store::{DataDir, import_progress, kept_retention, origin};
@@ -26,7 +26,7 @@ use crate::ReadOnlyDataDir;
 
 /// An interrupted run loses at most this much of its work.
 const CHECKPOINT_BYTES: usize = 256 << 20;
-const READ_BACK: ReadLimit = ReadLimit { max_bytes: 1 << 20, at_least_one: true, allow_partial: false };
+const READ_BACK_BYTES: usize = 1 << 20;
 
 /// What is durable in the logs.
 #[derive(Serialize, Deserialize)]
@@ -240,16 +240,13 @@ fn digest(digest: u32, header: &BatchHeader) -> u32 {
 fn read_digest(logs: &Logs, partition: TopicPartition, log: &CopiedLog, advance: &dyn Fn(u64)) -> Option<u32> {
     logs.publish(partition, log.end, log.end);
     let (mut offset, mut sum) = (log.checked_end, 0);
-    while offset < log.end {
-        let read = logs.get(partition)?.read(offset, READ_BACK, log.end).ok()?;
-        for (header, batch) in split(&read.bytes).map_while(Result::ok) {
-            header.check_crc(batch).ok()?;
-            sum = digest(sum, &header);
-        }
-        advance(read.bytes.len() as u64);
-        offset = Some(read.next_offset).filter(|next| *next > offset)?;
+    for chunk in logs.get_or_empty(partition).chunks(offset..log.end, READ_BACK_BYTES) {
+        let chunk = chunk.ok()?;
+        sum = chunk.batches().fold(sum, |sum, batch| digest(sum, &batch.header));
+        advance(chunk.bytes.len() as u64);
+        offset = chunk.next_offset;
     }
-    Some(sum)
+    (offset >= log.end).then_some(sum)
 }
 
 /// Stores a map as a list, because a JSON object has only strings as keys.

@@ -5,7 +5,7 @@ use std::ops::{ControlFlow, Range};
 use ring::digest::{Context, SHA256};
 use streamkeeper_base::types::{Offset, TimestampMs};
 use streamkeeper_batch::{BatchHeader, FieldKind, RecordStream};
-use streamkeeper_log::{PartitionLog, ReadLimit};
+use streamkeeper_log::{PartitionLog, StoredBatch};
 use streamkeeper_platform::budget::Budget;
 
 use super::ranges::OffsetSet;
@@ -14,7 +14,7 @@ use super::ranges::OffsetSet;
 const COST_MAX: usize = 256 * 1024 * 1024;
 /// The cost of a record apart from its bytes.
 const RECORD_COST: usize = 256;
-const READ_LIMIT: ReadLimit = ReadLimit { max_bytes: 64 * 1024, at_least_one: true, allow_partial: false };
+const READ_BYTES: usize = 64 * 1024;
 /// The number of offsets at the end of a range that are searched for its last record.
 const TAIL_OFFSETS: i64 = 1_000;
 
@@ -26,13 +26,6 @@ pub(super) struct Fingerprint {
     /// A checksum of the headers.
     pub(super) headers: u32,
     pub(super) timestamp: TimestampMs,
-}
-
-/// A batch of records in a log.
-pub(super) struct StoredBatch<'a> {
-    pub(super) header: BatchHeader,
-    pub(super) bytes: &'a [u8],
-    pub(super) is_aborted: bool,
 }
 
 #[derive(Debug, Default)]
@@ -57,17 +50,15 @@ impl Scanner {
         let end = range.end.min(bounds.high_watermark);
         let mut next = range.start.max(bounds.log_start);
         let mut is_complete = next == range.start;
+        let mut chunks = log.chunks(next..bounds.high_watermark, READ_BYTES);
         while next < end {
             if self.is_exhausted() {
                 return false;
             }
-            let Ok(read) = log.read(next, READ_LIMIT, bounds.high_watermark) else { return false };
-            if read.next_offset <= next {
-                return false;
-            }
-            self.cost += read.bytes.len();
-            let aborted = log.aborted_txns(next, read.next_offset);
-            for (header, bytes) in streamkeeper_batch::split(&read.bytes).map_while(Result::ok) {
+            let Some(Ok(chunk)) = chunks.next() else { return false };
+            self.cost += chunk.bytes.len();
+            for batch in chunk.batches() {
+                let header = &batch.header;
                 is_complete &= header.base_offset <= next && header.record_count > header.last_offset_delta;
                 next = header.next_offset();
                 if header.base_offset >= end {
@@ -76,13 +67,10 @@ impl Scanner {
                 if header.attributes.is_control() || header.record_count == 0 {
                     continue;
                 }
-                let is_aborted = aborted.iter().any(|transaction| transaction.contains(&header));
-                if visit(self, StoredBatch { header, bytes, is_aborted }).is_break() {
+                if visit(self, batch).is_break() {
                     return false;
                 }
             }
-            is_complete &= next >= read.next_offset;
-            next = read.next_offset;
         }
         is_complete
     }
