@@ -54,11 +54,11 @@ const FORBIDDEN_IN_STATE: &[&str] = &[
 
 /// The modules without async code.
 const SYNC_MODULES: &[&str] = &[
+    "backup::offline",
     "base",
     "batch",
     "cluster",
     "log",
-    "node::offline",
     "protocol",
     "runtime::metrics",
     "schema",
@@ -269,7 +269,7 @@ fn differences_between_systems_stay_in_the_platform_module() {
 fn durable_files_are_accessed_through_the_disk_trait() {
     let is_checked = |source: &&Source| {
         // These do not write the files of a running broker's state.
-        let exempt = ["node::recovery::read_only", "node::offline", "node::backup::access", "runtime::history"];
+        let exempt = ["node::backup::access", "node::backup::export", "node::testing", "runtime::history"];
         let is_exempt = source.is_test() || exempt.iter().any(|module| is_within(&source.module, module));
         !is_exempt
             && ["storage::journal", "log", "node", "runtime"].iter().any(|module| is_within(&source.module, module))

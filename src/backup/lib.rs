@@ -1,6 +1,6 @@
 //! Backups of a running broker: takes them to a directory or a tar stream, verifies them, and restores a whole data
 //! directory. [`undo`] restores one topic or group into a running broker, and [`import`] copies a running Kafka.
-//! `migrations/backups.md` specifies the format.
+//! `migrations/backups.md` specifies the format. [`offline`] has the commands for a stopped broker's data directory.
 //!
 //! A backup consists of the exported KV store, the segment files and a [`Manifest`], which lists the files with their
 //! checksums. The broker's side is `streamkeeper_node::backup`.
@@ -18,12 +18,16 @@
 mod add;
 mod archive;
 pub mod console;
+mod contents;
 mod directory;
+mod dump;
+mod finish;
 mod history;
 pub mod import;
 mod lenient;
 mod local;
 mod manifest;
+pub mod offline;
 mod plan;
 mod receiver;
 mod records;
@@ -42,6 +46,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 pub use archive::write_archive;
+pub use contents::StoredTopic;
 pub use directory::BackupDir;
 pub use local::read_local_access;
 pub(crate) use manifest::Manifest;

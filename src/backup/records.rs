@@ -8,10 +8,10 @@ use streamkeeper_base::types::{Offset, TopicPartition};
 use streamkeeper_batch::{BatchError, BatchHeader, Compression, RecordIter, TimestampType, records};
 use streamkeeper_client::records::{BATCH_BYTES_MAX, Record};
 use streamkeeper_log::{IntactBatch, IntactBatches};
-use streamkeeper_node::{BackupContents, StoredPartition, StoredTopic};
 use streamkeeper_storage::disk::shell_path;
 use streamkeeper_storage::store::exported_entries;
 
+use super::contents::{BackupContents, StoredPartition, StoredTopic};
 use super::directory::BackupDir;
 use super::manifest::{Manifest, StoredFile};
 use super::verify::check_file;

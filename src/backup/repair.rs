@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use streamkeeper_log::BackupSegment;
-use streamkeeper_node::offline::{OfflineError, Repair, RepairSource};
 
 use super::console::ProgressBar;
 use super::directory::BackupDir;
 use super::history::History;
 use super::manifest::{Manifest, StoredFile, check_restorable};
+use super::offline::{OfflineError, Repair, RepairSource};
 use super::{BackupError, Progress};
 
 /// Repairs the data directory `path`, from the backup directory `from` if there is one.

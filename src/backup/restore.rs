@@ -12,14 +12,15 @@ use streamkeeper_base::config::Config;
 use streamkeeper_base::stored::Key;
 use streamkeeper_base::types::ClusterId;
 use streamkeeper_log::partition_dir;
-use streamkeeper_node::{BackupContents, finish_restore};
 use streamkeeper_storage::disk::{Disk, RealDisk, Stream, private, shell_path, sync_all};
 use streamkeeper_storage::store::{
     DataDir, SledStore, StoreBuilder, exported_entries, initial_options, kept_retention, last_backup, retention_hold,
 };
 
 use super::archive::read_archive;
+use super::contents::BackupContents;
 use super::directory::{BackupDir, UNSYNCED_FILES_MAX};
+use super::finish::finish_restore;
 use super::manifest::{FileKind, Manifest, StoredFile};
 use super::receiver::{FileSink, Receiver, read_file};
 use super::salvage::{Loss, salvage};

@@ -5,10 +5,10 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use streamkeeper_base::types::{Offset, TopicName};
-use streamkeeper_node::BackupContents;
 use streamkeeper_storage::disk::{Disk, RealDisk};
 
 use super::BackupError;
+use super::contents::BackupContents;
 use super::manifest::Manifest;
 
 /// The records of one partition that could not be restored.

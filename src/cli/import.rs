@@ -8,8 +8,8 @@ use std::time::Duration;
 use clap::Args;
 use streamkeeper_backup::console::format_bytes;
 use streamkeeper_backup::import::{Copied, Imported, import};
+use streamkeeper_backup::offline::OwnerKeeper;
 use streamkeeper_base::types::printable::{pluralize, printable, printable_json};
-use streamkeeper_node::offline::OwnerKeeper;
 
 use crate::backup::kept_setting;
 use crate::offline::broker_config;

@@ -4,11 +4,11 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
-use streamkeeper_backup::{BackupDir, BackupError, RestoreOptions, StoredBackup, repair};
-use streamkeeper_base::config::Config;
-use streamkeeper_node::offline::{
+use streamkeeper_backup::offline::{
     InspectOptions, OfflineError, OwnerKeeper, compact, dump, give_up, inspect, restore, verify,
 };
+use streamkeeper_backup::{BackupDir, BackupError, RestoreOptions, StoredBackup, repair};
+use streamkeeper_base::config::Config;
 use streamkeeper_platform::fs::stdout_file;
 use streamkeeper_platform::permissions::restrict_stdout;
 use streamkeeper_platform::progress;

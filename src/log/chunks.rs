@@ -33,7 +33,11 @@ impl PartitionLog {
     /// iteration ends at the high watermark, at a batch that extends past the range, or after an error.
     ///
     /// A task may call this, because its worker thread is replaced while it waits for the disk.
-    pub fn chunks(&self, offsets: Range<Offset>, max_bytes: usize) -> impl Iterator<Item = Result<LogChunk, ReadError>> {
+    pub fn chunks(
+        &self,
+        offsets: Range<Offset>,
+        max_bytes: usize,
+    ) -> impl Iterator<Item = Result<LogChunk, ReadError>> {
         let mut next = Some(offsets.start);
         std::iter::from_fn(move || {
             let from = next.take().filter(|from| *from < offsets.end)?;

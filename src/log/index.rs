@@ -11,9 +11,9 @@ use streamkeeper_base::types::{Offset, TimestampMs};
 use streamkeeper_storage::disk::{Disk, DiskFile, OpenMode};
 
 use super::batch::{BatchPosition, BatchSpan};
+use super::codec::{Cursor, SEGMENT_INFO_BYTES, put_crc, put_segment_info, verify_crc};
 use super::cursor::{BatchCursor, WRONG_CHECKSUM};
 use super::error::LogError;
-use super::codec::{Cursor, SEGMENT_INFO_BYTES, put_crc, put_segment_info, verify_crc};
 use super::segment_info::SegmentInfo;
 
 const MAGIC: [u8; 8] = *b"SKINDEX\x01";

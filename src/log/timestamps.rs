@@ -225,7 +225,8 @@ impl RangeScan<'_> {
     ) -> Result<Option<TimestampOffset>, LogError> {
         let batch = self.cursor.read(position, *span, &unobserved)?;
         let result = find_record(&batch.header, batch.bytes, self.range.start, self.memory, predicate);
-        result.map_err(|error| LogError::from_batch_error(self.cursor.path().into(), span.base_offset, position, &error))
+        result
+            .map_err(|error| LogError::from_batch_error(self.cursor.path().into(), span.base_offset, position, &error))
     }
 
     /// The first record that has at least this timestamp.

@@ -43,7 +43,7 @@ pub enum Update {
 
 /// The committer's access to the partition logs, and to the images of ACLs and schemas.
 pub struct Appender {
-    pub(crate) writer: LogWriter,
+    pub writer: LogWriter,
     pub(crate) logs: Arc<Logs>,
     pub(crate) access: watch::Sender<Arc<AccessImage>>,
     pub(crate) registry: watch::Sender<Arc<RegistryImage>>,

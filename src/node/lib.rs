@@ -8,8 +8,8 @@
 //! - `appender`: the committer's writes to the partition logs.
 //! - `maintenance`: background tasks for retention, log compaction, dead-letter topics and `__consumer_offsets`.
 //! - `recovery` and `successor`: recovery of the logs, and precautions for clients that remember another state.
-//! - `backup`: consistent views of the data for online backups, and the last step of a restore.
-//! - `offline` and `persist`: the commands for a stopped broker's data directory, and the dump format.
+//! - `backup`: consistent views of the data for online backups.
+//! - `persist`: the conversion between records and journal items.
 //! - `remote`: the gateway's diskless runtime.
 //!
 //! # Invariants
@@ -29,33 +29,25 @@ mod lifecycle;
 mod maintenance;
 #[cfg(any(test, feature = "test-support"))]
 pub mod mock;
-pub mod offline;
 mod pause;
-mod persist;
-mod recovery;
+pub mod persist;
+pub mod recovery;
 pub mod remote;
-mod segment_settings;
+pub mod segment_settings;
 #[cfg(any(test, feature = "test-support"))]
 pub mod stepped;
 mod successor;
+#[cfg(any(test, feature = "test-support"))]
+pub mod testing;
 #[cfg(test)]
 mod tests;
 pub mod work;
 
-pub use backup::{
-    BackupContents, BackupView, StoredGroup, StoredPartition, StoredSchema, StoredTopic, ViewError, finish_restore,
-};
+pub use backup::{BackupView, ViewError};
 pub use calls::AppendReply;
-pub use engine::{Cluster, ClusterInput, ClusterReply};
+pub use engine::{Cluster, ClusterInput, ClusterReply, Engine};
 pub use handle::Handle;
 pub use lifecycle::{LoadedRuntime, OpenedRuntime, Runtime};
-pub(crate) use persist::dump;
-pub(crate) use persist::text::to_line as record_line;
-pub(crate) use recovery::loader::journal_options;
-pub(crate) use recovery::read_only::{
-    ReadOnlyDataDir, SegmentSettingsResolver, check_journal, check_logs_alone, check_store,
-};
-pub(crate) use recovery::rewrite::rewrite;
 pub use streamkeeper_runtime::close_notice::next_connection_id;
 pub use streamkeeper_runtime::disk_space::{DiskMonitor, default_floor_bytes};
 pub use streamkeeper_runtime::{

@@ -9,6 +9,7 @@ use streamkeeper_base::types::{AccessImage, MetadataImage, TopicId, TopicName};
 use streamkeeper_log::BackgroundWrite;
 use streamkeeper_runtime::Failure;
 use streamkeeper_storage::disk::{DescriptorBudget, Disk};
+use streamkeeper_storage::store::DataDir;
 use tokio::sync::mpsc;
 
 use crate::backup::Backups;
@@ -16,7 +17,7 @@ use crate::handle::Shared;
 use crate::maintenance::compaction::Cleaner;
 use crate::maintenance::retention::{RetentionTask, Trimmer};
 use crate::maintenance::{self, Schedule, Schedules, offsets_topic};
-use crate::recovery::loader::recover;
+use crate::recovery::{Recovered, recover};
 use crate::successor::prepare_to_serve;
 use crate::{Cluster, Handle, Loaded, OpenError, Options, PredecessorState};
 
@@ -39,11 +40,16 @@ impl OpenedRuntime {
     }
 
     /// The journal and the partition logs are accessed through `disk`.
-    pub(crate) fn open_on(options: &Options, disk: Arc<dyn Disk>) -> Result<Self, OpenError> {
+    pub fn open_on(options: &Options, disk: Arc<dyn Disk>) -> Result<Self, OpenError> {
         let opened = streamkeeper_runtime::OpenedRuntime::open(options, disk, |options, source, rng| {
             recover(options, source, rng, DescriptorBudget::of_process().log_files)
         });
         opened.map(Self)
+    }
+
+    /// For a command that works on the data directory without serving it.
+    pub fn into_parts(self) -> (DataDir, Recovered) {
+        (self.0.dir, self.0.recovered)
     }
 
     pub fn config(&self) -> Arc<Config> {

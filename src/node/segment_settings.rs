@@ -5,7 +5,7 @@ use streamkeeper_base::types::{MetadataImage, TopicId};
 use streamkeeper_log::SegmentSettings;
 
 /// The settings that control when a topic's segments roll and how they are indexed.
-pub(crate) fn segment_settings(image: &MetadataImage, config: &Config, topic: TopicId) -> SegmentSettings {
+pub fn segment_settings(image: &MetadataImage, config: &Config, topic: TopicId) -> SegmentSettings {
     let topic = match image.topic_by_id(topic) {
         Some(topic) => TopicConfig::from_metadata(config, image, topic),
         None => TopicConfig::effective(config, &image.broker_configs, []),

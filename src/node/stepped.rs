@@ -23,7 +23,7 @@ use tokio::sync::mpsc;
 
 use crate::handle::Handle;
 use crate::metrics::Metrics;
-use crate::recovery::loader::{self, Recovered};
+use crate::recovery::{Recovered, recover};
 use crate::{Cluster, Durability, OpenError, Options};
 
 /// A disk with an empty data directory.
@@ -62,7 +62,7 @@ pub(crate) fn load(
     };
     // Under the smaller limits, files are closed and reopened constantly.
     let open_files_max = [4, 16, 512][usize::try_from(seed % 3).unwrap()];
-    Ok(Loaded { recovered: loader::recover(&options, source, Rng::from_seed(seed), open_files_max)?, options, disk })
+    Ok(Loaded { recovered: recover(&options, source, Rng::from_seed(seed), open_files_max)?, options, disk })
 }
 
 /// Starts an empty runtime on a tokio task instead of threads, so that it follows tokio's virtual time. It never

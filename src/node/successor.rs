@@ -13,7 +13,7 @@ use streamkeeper_runtime::lost_writes::DataOrigin;
 use streamkeeper_state::metadata;
 
 use crate::engine::note_first_new_producer;
-use crate::recovery::loader::Recovered;
+use crate::recovery::Recovered;
 use crate::{ClusterInput, Durability, Input, OpenError, Options};
 
 /// Keeps a journal entry far below its size limit.

@@ -59,7 +59,7 @@ impl Drop for CrashGuard {
 pub struct OpenedRuntime<X: Extension> {
     pub recovered: Recovered<X>,
     pub options: Options,
-    dir: DataDir,
+    pub dir: DataDir,
     disk: Arc<dyn Disk>,
 }
 

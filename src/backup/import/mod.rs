@@ -13,12 +13,12 @@ use serde::Serialize;
 use streamkeeper_base::config::{Config, TopicConfig};
 use streamkeeper_base::types::{self, CollectMap, Offset, TimestampMs, TopicId};
 use streamkeeper_client::admin::Admin;
-use streamkeeper_node::offline::{CopiedLog, Import, OfflineError};
 use streamkeeper_platform::clock::Clock;
 use streamkeeper_platform::progress;
 
 use self::catalog::Catalog;
 pub use self::records::Copied;
+use crate::offline::{CopiedLog, Import, OfflineError};
 use crate::{BackupError, rejected};
 
 /// The result of a run. The directory is usable.

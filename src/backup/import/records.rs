@@ -10,10 +10,10 @@ use streamkeeper_base::types::{self, CollectMap, ErrorCode, Offset, TopicId};
 use streamkeeper_batch::{BatchError, split};
 use streamkeeper_client::admin::{Admin, FetchPosition, Isolation, TopicPartition};
 use streamkeeper_client::records::{BatchFilter, earliest_and_latest_offsets};
-use streamkeeper_node::offline::Import;
 use streamkeeper_protocol::messages::fetch_response::PartitionData;
 
 use super::catalog::{Catalog, Log, is_deleted};
+use crate::offline::Import;
 use crate::{BackupError, rejected};
 
 /// The number of partitions in one fetch.

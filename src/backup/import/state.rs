@@ -10,7 +10,6 @@ use streamkeeper_client::admin::{
     creatable_topic,
 };
 use streamkeeper_cluster::access;
-use streamkeeper_node::offline::NewState;
 use streamkeeper_node::{ClusterInput, Input, Unavailable};
 use streamkeeper_protocol::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
@@ -25,6 +24,7 @@ use streamkeeper_protocol::{Response, StrBytes, message};
 use streamkeeper_state::{coordinator, metadata};
 
 use super::catalog::{Catalog, Configs, Topic};
+use crate::offline::NewState;
 use crate::{BackupError, rejected};
 
 /// The new broker's state, and notes on the configs that it lacks.

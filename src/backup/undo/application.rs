@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use streamkeeper_base::config::RESTORE_UNFINISHED;
 use streamkeeper_base::types::printable::shell_quoted;
 use streamkeeper_client::admin::{Admin, ConfigResourceType, DescribeGroupsOptions, TopicDescription};
-use streamkeeper_node::StoredTopic;
 use streamkeeper_tools::internal_topics::{self, Ownership, are_similar, is_named_internal};
 
 use super::{Backup, logs_of};
 use crate::BackupError;
+use crate::contents::StoredTopic;
 
 /// How the offset metadata of Kafka Streams begins: in Base64, a version of 1 or 2, and a timestamp or -1.
 const STREAMS_METADATA_PREFIXES: [&str; 4] = ["AQAA", "Af//", "AgAA", "Av//"];

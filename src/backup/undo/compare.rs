@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use streamkeeper_client::admin::{Admin, Isolation, TopicPartition};
 use streamkeeper_client::records::{ReadError, Record, RecordReader, earliest_and_latest_offsets};
-use streamkeeper_node::StoredTopic;
 
 use super::survey::Survey;
 use super::{Backup, Logs};
 use crate::console::ProgressBar;
+use crate::contents::StoredTopic;
 use crate::{BackupError, CommittedRecords, Progress, rejected};
 
 #[derive(Default)]

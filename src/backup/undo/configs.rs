@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 use streamkeeper_base::config::{NewTopic, RETENTION_HOLD, TOPIC_KEYS, keeps_more};
 use streamkeeper_base::types::CollectMap;
 use streamkeeper_client::admin::{Admin, ConfigResourceType, all};
-use streamkeeper_node::StoredTopic;
 use streamkeeper_platform::clock::{Clock, HOLD_MS};
 
 use super::Backup;
 use super::survey::Survey;
 use crate::BackupError;
+use crate::contents::StoredTopic;
 
 pub(super) type Configs = BTreeMap<String, String>;
 

@@ -6,7 +6,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use streamkeeper_client::admin::{AclOperation, Admin, TopicPartition, all};
-use streamkeeper_node::StoredTopic;
 
 use super::application::{Application, LiveTopics, block, is_blocked, is_original};
 use super::capacity::BrokerSettings;
@@ -14,6 +13,7 @@ use super::offsets::{GroupPlan, plan_group};
 use super::schemas::SchemaPlan;
 use super::topic::{self, Existing, TopicPlan};
 use super::{Backup, Options, check_permissions, logs_of, print_line, unchanged, writing};
+use crate::contents::StoredTopic;
 use crate::{BackupError, rejected};
 
 struct Plan<'a> {

@@ -25,13 +25,13 @@ use streamkeeper_base::types::CollectMap;
 use streamkeeper_base::types::printable::printable;
 use streamkeeper_client::admin::{AclOperation, Admin, AdminError, Isolation, TopicDescription, TopicPartition};
 use streamkeeper_client::records::earliest_and_latest_offsets;
-use streamkeeper_node::{BackupContents, StoredTopic};
 use streamkeeper_platform::stop_signals::until_signal;
 use streamkeeper_storage::disk::shell_path;
 use streamkeeper_tools::advice::admin_error;
 use streamkeeper_tools::internal_topics::is_named_internal;
 
 use crate::console::{ProgressBar, print_text};
+use crate::contents::{BackupContents, StoredTopic};
 use crate::{BackupDir, BackupError, CommittedRecords, Manifest, Progress, RestoreOptions, rejected};
 
 /// The log start offset and the log end offset of each partition of a topic.

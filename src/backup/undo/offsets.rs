@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use streamkeeper_client::admin::{Admin, CommittedOffset, OffsetChange, OffsetChangeError, Offsets, TopicPartition};
-use streamkeeper_node::{StoredGroup, StoredTopic};
 
 use super::capacity::BrokerSettings;
 use super::compare::compare;
 use super::survey::Survey;
 use super::{Backup, Options, describe_topic, logs_of, print_line, warn};
+use crate::contents::{StoredGroup, StoredTopic};
 use crate::{BackupError, rejected};
 
 pub(super) struct GroupPlan {

@@ -6,13 +6,13 @@ use streamkeeper_base::types::{Offset, ProducerEpoch, ProducerId};
 use streamkeeper_batch::{Attributes, BatchError, BatchHeader, Compression, add_to_sequence, assemble};
 use streamkeeper_client::admin::{Admin, TopicPartition, all};
 use streamkeeper_client::records::Record;
-use streamkeeper_node::StoredTopic;
 
 use super::Backup;
 use super::batches::{GROWTH_DIVISOR, build, encode};
 use super::capacity::BrokerSettings;
 use super::survey::Survey;
 use crate::console::ProgressBar;
+use crate::contents::StoredTopic;
 use crate::{BackupError, Progress, rejected};
 
 /// Each request waits for an fsync, so small batches are merged up to this uncompressed size.

@@ -7,13 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 use streamkeeper_client::admin::{Admin, Node};
-use streamkeeper_node::StoredSchema;
 use streamkeeper_protocol::schema::wire::SchemaKey;
 use streamkeeper_tools::schema_registry::copy::{Api, IMPORT, READWRITE, VersionName, describe};
 use streamkeeper_tools::schema_registry::{RegistryClient, RegistryConfig, RegistryError};
 
 use super::capacity::BrokerSettings;
 use super::{Backup, Options, print_line};
+use crate::contents::StoredSchema;
 use crate::{BackupError, rejected};
 
 const REGISTRY_ADVICE: &str = "--schema-registry URL selects the registry, and bearer.auth.token in the file of \

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use streamkeeper_base::types::TimestampMs;
 use streamkeeper_base::types::printable::format_offsets;
 use streamkeeper_client::records::Record;
-use streamkeeper_node::{BackupContents, StoredTopic};
 use streamkeeper_protocol::schema::wire::{self, SchemaKey};
 
 use super::batches::encode;
 use super::{Backup, Logs};
 use crate::console::ProgressBar;
+use crate::contents::{BackupContents, StoredTopic};
 use crate::{BackupError, CommittedRecords, Loss, Progress, rejected};
 
 #[derive(Default)]

@@ -6,7 +6,6 @@ use streamkeeper_base::config::RETENTION_HOLD;
 use streamkeeper_base::types::printable::shell_quoted;
 use streamkeeper_base::types::topic_names::is_internal;
 use streamkeeper_client::admin::{AclOperation, Admin, OffsetChangeError, TopicDescription, all};
-use streamkeeper_node::StoredTopic;
 use streamkeeper_platform::clock::HOLD_HOURS;
 use streamkeeper_tools::internal_topics::is_named_internal;
 
@@ -21,6 +20,7 @@ use super::{
     Backup, Options, check_permissions, describe_topic, logs_of, print_line, records, unchanged, warn, writing,
 };
 use crate::console::{describe, print_loss};
+use crate::contents::StoredTopic;
 use crate::{BackupError, rejected};
 
 const USE_OTHER_NAME: &str = "To restore the backup's records beside it, pass --as with an unused name";

@@ -3,10 +3,10 @@
 use std::io::{self, IsTerminal, Write};
 
 use serde_json::{Value, json};
+use streamkeeper_backup::StoredTopic;
 use streamkeeper_backup::console::{ProgressBar, describe, format_bytes, format_time, print_text};
 use streamkeeper_backup::{BackupDir, BackupError};
 use streamkeeper_base::types::printable::{printable, printable_json};
-use streamkeeper_node::StoredTopic;
 
 use crate::values::Output;
 

@@ -59,7 +59,8 @@ fn is_written_by_quix(log: &PartitionLog) -> bool {
     let bounds = log.bounds();
     // Compaction may leave empty batches and transaction markers before the first record.
     for chunk in log.chunks(bounds.log_start..bounds.high_watermark, READ_BYTES).map_while(Result::ok) {
-        let first = chunk.batches().find(|batch| !batch.header.attributes.is_control() && batch.header.record_count > 0);
+        let first =
+            chunk.batches().find(|batch| !batch.header.attributes.is_control() && batch.header.record_count > 0);
         if let Some(batch) = first {
             return starts_with_quix_record(log, &batch.header, batch.bytes);
         }

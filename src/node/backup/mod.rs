@@ -13,9 +13,8 @@
 //! gone.
 
 pub mod access;
-mod contents;
+mod export;
 pub mod listing;
-mod restore;
 mod status;
 
 use std::collections::BTreeMap;
@@ -26,16 +25,13 @@ use std::sync::{Arc, Weak};
 use streamkeeper_base::types::{ClusterId, TimestampMs, TopicId, random_seed};
 use streamkeeper_log::{Logs, SegmentFile};
 use streamkeeper_runtime::checkpoint::{AtCheckpoint, StoreTask};
+use streamkeeper_runtime::disk_space::DiskMonitor;
 use streamkeeper_storage::disk::hint;
-use streamkeeper_storage::store::{ExportedStore, StoreError};
+use streamkeeper_storage::store::StoreError;
 use tokio::sync::{OwnedRwLockReadGuard, RwLock, oneshot};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-pub use contents::{BackupContents, StoredGroup, StoredPartition, StoredSchema, StoredTopic};
-pub use restore::finish_restore;
-
-use streamkeeper_runtime::disk_space::DiskMonitor;
-
+pub use self::export::ExportedStore;
 use self::status::{Attempt, BackupStatus};
 use super::{Handle, Input, Options, Unavailable};
 use crate::blocking::run_blocking;

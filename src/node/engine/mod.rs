@@ -31,11 +31,11 @@ use streamkeeper_storage::journal::{Entry, Item};
 
 use crate::appender::{Appender, Update};
 use crate::persist::{self, Record};
-use crate::recovery::loader::Recovered;
+use crate::recovery::Recovered;
 use crate::successor;
 pub use inputs::{ClusterInput, ClusterReply};
 
-pub(crate) type Engine = streamkeeper_runtime::engine::Engine<Cluster>;
+pub type Engine = streamkeeper_runtime::engine::Engine<Cluster>;
 pub(crate) type Step = streamkeeper_runtime::engine::Step<Cluster>;
 
 /// The state machines that the broker adds to the coordinator's.
@@ -43,7 +43,7 @@ pub(crate) type Step = streamkeeper_runtime::engine::Step<Cluster>;
 pub struct Cluster {
     pub(crate) access: MachineState<AccessControl>,
     pub(crate) registry: MachineState<SchemaRegistry>,
-    pub(crate) partitions: MachineState<PartitionStates>,
+    pub partitions: MachineState<PartitionStates>,
     pub(crate) share_partitions: MachineState<SharePartitions>,
     offsets_subscription: Option<offsets_topic::Subscription>,
     /// The updates of the logs that the runtime has not taken yet.

@@ -10,8 +10,7 @@ use streamkeeper_protocol::{ApiKey, Response, message};
 use streamkeeper_state::{coordinator, metadata};
 
 use super::harness::Harness;
-use super::transactions::submit;
-use super::workload::context;
+use crate::testing::{context, submit};
 use crate::{BulkTurn, Durability, Handle, Input, RequestKind, Turn};
 
 const PARTITIONS: i32 = 100;

@@ -10,7 +10,7 @@ use streamkeeper_storage::store::mem::Failure as Lost;
 
 use super::workload::{TOPIC, append, commit, committed_offsets, create_topic, partition_of};
 use super::*;
-use crate::tests::SubmitAny;
+use crate::testing::SubmitAny;
 
 /// Each injected error code and the advice at the end of the broker's exit message.
 const ERRORS: [(i32, &str); 4] = [

@@ -12,9 +12,9 @@ use streamkeeper_storage::disk::Disk;
 use streamkeeper_storage::disk::sim::SimDisk;
 
 use super::requests::{join_classic, join_consumers, join_shares, join_streams};
-use super::workload::{TOPIC, append, commit, committed_offsets, context, create_topic, partition_of};
+use super::workload::{TOPIC, append, commit, committed_offsets, create_topic, partition_of};
 use super::*;
-use crate::tests::SubmitAny;
+use crate::testing::{SubmitAny, context};
 use crate::{Call, ClusterInput, ClusterReply};
 
 async fn submit(handle: &Handle, make_input: impl FnOnce(ReplyTo) -> Input) -> Result<Reply, Unavailable> {

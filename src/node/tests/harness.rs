@@ -18,7 +18,6 @@ use tempfile::TempDir;
 
 use super::super::{Durability, OpenError, Options, Runtime};
 use crate::metrics::Metrics;
-use crate::recovery::loader;
 
 /// The state of all storage at one instant, from which a power loss can be simulated.
 pub(super) struct CrashImage {
@@ -174,7 +173,7 @@ impl Harness {
     pub(super) fn lose_power_again_while_loading(&mut self, disk: &SimDisk) -> SimDisk {
         disk.die_at_change(1 + self.rng.below(30));
         // It does not matter whether recovery finishes before the crash.
-        let _ = loader::load(&self.options, Arc::new(disk.clone()));
+        let _ = crate::OpenedRuntime::open_on(&self.options, Arc::new(disk.clone()));
         disk.power_loss(self.rng.next_u64(), 50)
     }
 }

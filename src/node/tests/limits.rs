@@ -17,8 +17,8 @@ use streamkeeper_state::{Env, Limits, ReplyTo, StoredSize, metadata, transaction
 use streamkeeper_storage::journal::Entry;
 
 use super::requests::*;
-use super::workload::context;
 use crate::engine::Engine;
+use crate::testing::context;
 use crate::{Cluster, ClusterInput, ClusterReply, Input, Reply, Unavailable, persist};
 
 pub(super) const TO: ReplyTo = ReplyTo(1);

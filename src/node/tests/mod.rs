@@ -7,7 +7,6 @@ mod harness;
 mod limits;
 mod loading;
 mod requests;
-pub(crate) mod sample_dir;
 mod scaling;
 mod sim;
 mod stalls;
@@ -18,11 +17,11 @@ mod workload;
 use std::time::Duration;
 
 use streamkeeper_platform::clock::Clock;
-use streamkeeper_state::ReplyTo;
 use streamkeeper_storage::disk::sim::Fault;
 use streamkeeper_storage::store::power_loss;
 
 use super::*;
+use crate::testing::SubmitAny;
 use harness::{CrashImage, Harness};
 use workload::Workload;
 
@@ -180,15 +179,4 @@ async fn requests_wait_while_the_queue_is_full() {
     let third = handle.reserve().await.unwrap();
     drop((second, third));
     runtime.stop().await.unwrap();
-}
-
-trait SubmitAny {
-    /// Submits an input of any kind without waiting.
-    fn submit_any(self, build: impl FnOnce(ReplyTo) -> Input) -> Pending<Reply>;
-}
-
-impl SubmitAny for Slot {
-    fn submit_any(self, build: impl FnOnce(ReplyTo) -> Input) -> Pending<Reply> {
-        self.call(|to| Call { input: build(to), extract: Some })
-    }
 }

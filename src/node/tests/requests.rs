@@ -21,7 +21,7 @@ use streamkeeper_protocol::messages::{
 use streamkeeper_state::coordinator::Input as Groups;
 use streamkeeper_state::{ConnectionId, ReplyTo, metadata, transactions};
 
-use super::workload::context;
+use crate::testing::context;
 use crate::{ClusterInput, Input};
 
 /// The topic that the groups use.

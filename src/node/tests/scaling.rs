@@ -21,8 +21,8 @@ use streamkeeper_protocol::messages::{
 };
 use streamkeeper_state::{Env, ReplyTo, metadata};
 
-use super::workload::context;
 use crate::engine::Engine;
+use crate::testing::context;
 use crate::{ClusterInput, Input};
 
 const TO: ReplyTo = ReplyTo(1);

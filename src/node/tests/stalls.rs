@@ -20,11 +20,9 @@ use streamkeeper_storage::journal::Entry;
 use tokio_util::sync::CancellationToken;
 
 use super::harness::Harness;
-use super::transactions::submit;
-use super::workload::context;
 use crate::metrics::Metrics;
 use crate::remote::{RemoteJournal, RemoteRuntime, TopicChanges};
-use crate::tests::SubmitAny;
+use crate::testing::{SubmitAny, context, submit};
 use crate::{Durability, Handle, Input, Pending, Reply};
 
 struct NoJournal;

@@ -14,7 +14,7 @@ use streamkeeper_state::{ReplyTo, coordinator, metadata};
 
 use super::limits::{Broker, TO};
 use super::requests::*;
-use super::workload::context;
+use crate::testing::context;
 use crate::{ClusterInput, ClusterReply, Input, Reply};
 
 const ABORT: partitions::TxnMarker = partitions::TxnMarker {

@@ -2,10 +2,9 @@
 //! prefix of them, with each operation applied atomically.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use bytes::BytesMut;
-use streamkeeper_base::types::{Authorizer, CollectMap, Offset, Rng, TimestampMs, TopicPartition};
+use streamkeeper_base::types::{CollectMap, Offset, Rng, TimestampMs, TopicPartition};
 use streamkeeper_batch::{BatchBuilder, BatchHeader, BatchMeta, NewRecord, RecordIter, records};
 use streamkeeper_cluster::partitions;
 use streamkeeper_log::ReadLimit;
@@ -14,13 +13,13 @@ use streamkeeper_protocol::messages::offset_commit_request::{OffsetCommitRequest
 use streamkeeper_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use streamkeeper_protocol::messages::{CreateTopicsRequest, OffsetCommitRequest, OffsetFetchRequest};
 use streamkeeper_protocol::{Response, message};
-use streamkeeper_state::{ReplyTo, RequestContext, coordinator, metadata};
+use streamkeeper_state::{ReplyTo, coordinator, metadata};
 use tokio::task::JoinSet;
 
 use super::super::{Handle, Input, Reply, Runtime, Unavailable};
 use super::harness::Harness;
 use crate::ClusterInput;
-use crate::tests::SubmitAny;
+use crate::testing::{SubmitAny, context};
 
 pub(super) const TOPIC: &str = "orders";
 const PARTITIONS: i32 = 6;
@@ -134,20 +133,6 @@ impl ObservedState {
                 self.records.entry(*partition).or_default().extend(std::iter::repeat_n(number, *count));
             }
         }
-    }
-}
-
-pub(super) fn context<R>(to: ReplyTo, version: i16, request: R) -> RequestContext<R> {
-    RequestContext {
-        to,
-        version,
-        client_id: Arc::from("workload"),
-        client_host: Arc::from("/127.0.0.1"),
-        authorizer: Authorizer::default(),
-        connection: None,
-        principal: None,
-        may_reset_offsets: false,
-        request,
     }
 }
 

@@ -31,7 +31,7 @@ use bytes::Bytes;
 use streamkeeper_base::types::Lsn;
 
 pub use self::error::StoreError;
-pub use self::export::{ExportedStore, exported_entries};
+pub use self::export::{EntryWriter, exported_entries};
 pub use self::format::{DataDir, entry_names};
 pub use self::loss_marker::{LastRun, LossMarker};
 #[cfg(any(test, feature = "test-support"))]

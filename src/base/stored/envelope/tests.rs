@@ -1,5 +1,5 @@
 //! Tests for decoding corrupt and unsupported values. The golden tests for each record's encoding are in
-//! `node/persist`.
+//! `backup/dump/golden`.
 
 use super::*;
 use crate::types::{TopicId, TopicPartition};

@@ -10,7 +10,7 @@ use streamkeeper_runtime::handle::Submission;
 use streamkeeper_state::{ReplyTo, coordinator};
 
 use super::node::Storage;
-use crate::tests::workload::context;
+use crate::testing::context;
 use crate::{Expiry, Input};
 
 fn heartbeat(epoch: i32) -> Input {

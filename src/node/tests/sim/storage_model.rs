@@ -25,7 +25,8 @@ use streamkeeper_storage::store::power_loss;
 use super::admin::deletion;
 use super::node::{Node, Storage};
 use crate::engine::Engine;
-use crate::tests::workload::{self, TOPIC, context};
+use crate::testing::context;
+use crate::tests::workload::{self, TOPIC};
 use crate::{ClusterInput, Input};
 
 const TO: ReplyTo = ReplyTo(0);

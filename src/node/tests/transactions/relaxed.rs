@@ -1,18 +1,19 @@
 //! Transactions and compaction with relaxed durability. A kill loses nothing. A power loss loses only the changes since
 //! the last checkpoint, transactions stay atomic, and no producer id and epoch is given out twice.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use streamkeeper_base::types::Lsn;
 use streamkeeper_cluster::registry::{self, Change, Registration, SchemaValue};
+use streamkeeper_protocol::messages::EndTxnRequest;
 use streamkeeper_protocol::schema::SchemaType;
 use streamkeeper_storage::disk::sim::SimDisk;
 use streamkeeper_storage::disk::{Disk, OpenMode};
 
 use super::*;
-use crate::ClusterInput;
-use crate::recovery::loader;
+use crate::testing::transactions::{TxnStatus, WrittenRecord};
+use crate::{ClusterInput, Handle, OpenedRuntime};
 
 /// No checkpoint or compaction starts by itself, and a compaction removes as much as it can.
 const SETTINGS: [(&str, &str); 5] = [
@@ -101,8 +102,8 @@ impl Run {
         let label = self.harness.label();
         runtime.crash().await;
         let disk = self.harness.lose_power(&image);
-        let loaded = loader::load(self.harness.options(), Arc::new(disk.process_kill()));
-        let recovered = loaded.unwrap().1.engine.last_lsn();
+        let loaded = OpenedRuntime::open_on(self.harness.options(), Arc::new(disk.process_kill()));
+        let recovered = loaded.unwrap().into_parts().1.engine.last_lsn();
         assert!(recovered >= self.durable, "{label}: recovered {recovered}, but {} was durable", self.durable);
         self.history.split_off(&recovered.next());
         self.model.logs.clone_from(self.history.last_key_value().unwrap().1);
