@@ -12,9 +12,11 @@ use streamkeeper_base::config::Config;
 use streamkeeper_base::stored::Key;
 use streamkeeper_base::types::ClusterId;
 use streamkeeper_log::partition_dir;
+use streamkeeper_node::backup::last_backup;
+use streamkeeper_runtime::kept_retention;
 use streamkeeper_storage::disk::{Disk, RealDisk, Stream, private, shell_path, sync_all};
 use streamkeeper_storage::store::{
-    DataDir, SledStore, StoreBuilder, exported_entries, initial_options, kept_retention, last_backup, retention_hold,
+    DataDir, SledStore, StoreBuilder, exported_entries, SideFile, retention_hold,
 };
 
 use super::archive::read_archive;
@@ -119,12 +121,11 @@ fn fill(
     };
 
     let aborted_transactions = finish_restore(dir, store)?;
-    retention_hold::create(&RealDisk::new(), dir.path()).map_err(BackupError::io("write to", dir.path()))?;
+    retention_hold::create(&RealDisk::new(), dir.path())?;
     let retention = Config::default().shortened_retention(&manifest.origin.retention);
-    kept_retention::write(&RealDisk::new(), dir.path(), &retention).map_err(BackupError::io("write to", dir.path()))?;
+    kept_retention::write(&RealDisk::new(), dir.path(), &retention)?;
     if let Some(options) = &manifest.origin.initial_options {
-        let written = initial_options::write(&RealDisk::new(), dir.path(), options.as_bytes());
-        written.map_err(BackupError::io("write to", dir.path()))?;
+        SideFile::INITIAL_OPTIONS.write(&RealDisk::new(), dir.path(), options.as_bytes())?;
     }
     // Record the time of the backup, so that the backup alert fires if the restored broker is never backed up.
     let _ = last_backup::write(&RealDisk::new(), dir.path(), manifest.origin.time_ms);

@@ -15,7 +15,7 @@ use streamkeeper_coordinator::StartError;
 use streamkeeper_node::Handle;
 use streamkeeper_node::blocking::run_blocking;
 use streamkeeper_storage::disk::RealDisk;
-use streamkeeper_storage::store::initial_options;
+use streamkeeper_storage::store::SideFile;
 
 use super::location::DataLocation;
 use super::topics::{TopicChanges, TopicOption};
@@ -59,7 +59,7 @@ impl Initial {
         listeners: &[KafkaListener],
     ) -> Result<InitialChanges<'_>, StartError> {
         let recorded: Option<Options> =
-            initial_options::read(dir.path()).and_then(|json| serde_json::from_str(&json).ok());
+            SideFile::INITIAL_OPTIONS.text(dir.path()).and_then(|json| serde_json::from_str(&json).ok());
         let earlier = self.applied.get().or(recorded.as_ref());
         let topics = TopicChanges::new(config, image, &self.topics, earlier.map(|earlier| &earlier.topics))?;
         let (users, hashes) = self.users.changed(access, listeners, earlier.map(|earlier| &earlier.users))?;
@@ -85,7 +85,8 @@ impl Initial {
         }
         let path = dir.path().to_owned();
         let disk = if dir.is_temporary() { RealDisk::without_sync() } else { RealDisk::new() };
-        let written = run_blocking(move || initial_options::write(&disk, &path, &serde_json::to_vec(&options)?)).await;
+        let json = serde_json::to_vec(&options).expect("the options have only strings as keys");
+        let written = run_blocking(move || SideFile::INITIAL_OPTIONS.write(&disk, &path, &json)).await;
         // A broker must start on a full disk, so that data can be deleted.
         if let Ok(Err(error)) = written {
             tracing::warn!(%error, "cannot record the initial topics and users, so the next startup applies them again");

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use streamkeeper_base::config::RETENTION_HOLD;
 use streamkeeper_base::types::{CollectMap, MetadataImage, TimestampMs, TopicId, TopicImage};
 use streamkeeper_platform::clock::Clock;
+use streamkeeper_storage::store::SideFile;
 use streamkeeper_storage::store::retention_hold::{self, StoredHolds};
 
 use crate::{Extension, Handle, Options, history};
@@ -42,7 +43,7 @@ impl Holds {
                  nearly full; to end the hold now, stop the broker and delete {}",
                 minutes / 60,
                 minutes % 60,
-                data_dir.join(retention_hold::FILE_NAME).display()
+                SideFile::RETENTION_HOLD.path(&data_dir).display()
             );
         }
         clock.resume(seen.or_else(|| history::last_start_or_stop(&data_dir)), &skips);

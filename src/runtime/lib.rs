@@ -45,7 +45,7 @@ mod failures;
 pub mod handle;
 pub mod history;
 pub mod holds;
-mod kept_retention;
+pub mod kept_retention;
 mod lifecycle;
 pub mod lost_writes;
 pub mod metrics;

@@ -8,7 +8,7 @@
 
 use streamkeeper_base::types::Lsn;
 use streamkeeper_state::transactions::{self, TimerKey};
-use streamkeeper_storage::store::{LastRun, LossMarker, StoreError, import_progress, origin, retention_hold};
+use streamkeeper_storage::store::{LastRun, LossMarker, SideFile, origin, retention_hold};
 use tracing::subscriber::{NoSubscriber, with_default};
 
 use super::recovery::Recovered;
@@ -32,7 +32,7 @@ impl<X: Extension> Recovered<X> {
         if origin::is_copy(dir, self.journal.sync_marker_path())? {
             tracing::warn!("the data directory or its journal has been copied or replaced since the last startup");
             LossMarker::create(&self.disk, dir, LossMarker::ROLLBACK_LSN)?;
-            retention_hold::create(&*self.disk, dir).map_err(StoreError::io("write to", dir))?;
+            retention_hold::create(&*self.disk, dir)?;
         }
         Ok(())
     }
@@ -45,7 +45,7 @@ impl<X: Extension> Recovered<X> {
         let last_run = LossMarker::last_run(&*self.disk, &options.data_dir, self.engine.last_lsn())?;
         let origin = match last_run {
             // No client has used an imported directory yet.
-            LastRun::Synced if options.data_dir.join(import_progress::FILE_NAME).exists() => None,
+            LastRun::Synced if SideFile::IMPORT.exists(&options.data_dir) => None,
             LastRun::Synced | LastRun::Killed => is_journal_new.then_some(DataOrigin::Dump),
             LastRun::MayHaveLostWrites if !is_journal_new => Some(DataOrigin::PreviousRun),
             LastRun::MayHaveLostWrites | LastRun::RolledBack => Some(DataOrigin::Restored),

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 use streamkeeper_base::types::{ClusterId, Lsn, TimestampMs};
-use streamkeeper_storage::store::initial_options;
+use streamkeeper_storage::store::SideFile;
 use streamkeeper_storage::store::migrate::OLDEST_RECORD_READER;
 
 use crate::BackupView;
@@ -83,7 +83,7 @@ impl Origin {
             writer: env!("CARGO_PKG_VERSION").to_owned(),
             oldest_reader: OLDEST_RECORD_READER,
             retention: view.retention.clone(),
-            initial_options: initial_options::read(&view.backups.data_dir),
+            initial_options: SideFile::INITIAL_OPTIONS.text(&view.backups.data_dir),
         }
     }
 }

@@ -14,6 +14,7 @@
 
 pub mod access;
 mod export;
+pub mod last_backup;
 pub mod listing;
 mod status;
 

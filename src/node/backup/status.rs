@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::Mutex;
 use streamkeeper_base::types::TimestampMs;
 use streamkeeper_storage::disk::RealDisk;
-use streamkeeper_storage::store::last_backup;
 
+use super::last_backup;
 use crate::Options;
 use crate::metrics::Metrics;
 

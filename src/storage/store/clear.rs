@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use super::{StoreError, loss_marker, origin, retention_hold};
+use super::{SideFile, StoreError};
 
 /// The file that exists while a replacement is in progress.
 pub(super) const MARKER: &str = "REPLACING";
@@ -24,7 +24,7 @@ pub(super) fn remove_data(path: &Path) -> Result<(), StoreError> {
     for dir in DATA_SUBDIRS.map(|name| path.join(name)) {
         ignore_not_found(streamkeeper_platform::fs::remove_dir_all(&dir), &dir)?;
     }
-    for file in [loss_marker::FILE_NAME, origin::FILE_NAME, retention_hold::FILE_NAME].map(|name| path.join(name)) {
+    for file in [SideFile::LOSS_MARKER, SideFile::ORIGIN, SideFile::RETENTION_HOLD].map(|file| file.path(path)) {
         ignore_not_found(streamkeeper_platform::fs::remove_file(&file), &file)?;
     }
     Ok(())

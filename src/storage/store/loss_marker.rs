@@ -13,10 +13,9 @@ use std::sync::Arc;
 
 use streamkeeper_base::types::Lsn;
 
-use super::StoreError;
+use super::{SideFile, StoreError};
 use crate::disk::{Disk, DiskFile, OpenMode};
 
-pub(super) const FILE_NAME: &str = "LOSS_MARKER";
 const LSN_BYTES: usize = 8;
 
 /// What the marker shows about the end of the previous run.
@@ -45,7 +44,7 @@ impl LossMarker {
 
     /// Reads the marker of a data directory whose journal was recovered up to `recovered`.
     pub fn last_run(disk: &dyn Disk, data_dir: &Path, recovered: Lsn) -> Result<LastRun, StoreError> {
-        let path = data_dir.join(FILE_NAME);
+        let path = SideFile::LOSS_MARKER.path(data_dir);
         let file = match disk.open(&path, OpenMode::Read) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(LastRun::Synced),
             opened => opened.map_err(StoreError::io("open", &path))?,
@@ -68,7 +67,7 @@ impl LossMarker {
 
     /// Creates or overwrites the marker, durably.
     pub fn create(disk: &Arc<dyn Disk>, data_dir: &Path, acknowledged: Lsn) -> Result<Self, StoreError> {
-        let path = data_dir.join(FILE_NAME);
+        let path = SideFile::LOSS_MARKER.path(data_dir);
         let cache_id = disk.cache_id(data_dir).unwrap_or_default();
         let contents = [&acknowledged.0.to_be_bytes(), cache_id.as_bytes()].concat();
         let file = write_durably(&**disk, data_dir, &contents).map_err(StoreError::io("write", &path))?;
@@ -78,21 +77,21 @@ impl LossMarker {
     /// Call before the changes up to `lsn` are acknowledged.
     pub fn advance(&self, lsn: Lsn) -> Result<(), StoreError> {
         let written = self.file.write_all_at(&lsn.0.to_be_bytes(), 0);
-        written.map_err(|error| StoreError::io("write", &self.data_dir.join(FILE_NAME))(error))
+        written.map_err(|error| StoreError::io("write", &SideFile::LOSS_MARKER.path(&self.data_dir))(error))
     }
 
     /// Removes the marker, durably. Every acknowledged change must be synced.
     pub fn remove(self) -> Result<(), StoreError> {
         let Self { disk, data_dir, file } = self;
         drop(file);
-        let path = data_dir.join(FILE_NAME);
+        let path = SideFile::LOSS_MARKER.path(&data_dir);
         disk.remove_file(&path).map_err(StoreError::io("remove", &path))?;
         disk.sync_dir(&data_dir).map_err(StoreError::io("sync", &data_dir))
     }
 }
 
 fn write_durably(disk: &dyn Disk, data_dir: &Path, contents: &[u8]) -> io::Result<Arc<dyn DiskFile>> {
-    let path = data_dir.join(FILE_NAME);
+    let path = SideFile::LOSS_MARKER.path(data_dir);
     let mode = if disk.exists(&path)? { OpenMode::ReadWrite } else { OpenMode::CreateNew };
     let file = disk.open(&path, mode)?;
     file.write_all_at(contents, 0)?;
@@ -151,7 +150,7 @@ mod tests {
         let disk = SimDisk::new();
         let dir = Path::new("/");
         LossMarker::create(&(Arc::new(disk.clone()) as Arc<dyn Disk>), dir, Lsn(3)).unwrap();
-        disk.set_readable(&dir.join(FILE_NAME), false).unwrap();
+        disk.set_readable(&SideFile::LOSS_MARKER.path(dir), false).unwrap();
         let last_run = LossMarker::last_run(&disk, dir, Lsn(3));
         assert!(matches!(last_run, Err(StoreError::Io { action: "read", .. })), "{last_run:?}");
     }

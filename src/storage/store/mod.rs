@@ -11,10 +11,6 @@ mod error;
 mod export;
 mod files;
 mod format;
-pub mod import_progress;
-pub mod initial_options;
-pub mod kept_retention;
-pub mod last_backup;
 mod loss_marker;
 #[cfg(any(test, feature = "test-support"))]
 pub mod mem;
@@ -32,6 +28,7 @@ use streamkeeper_base::types::Lsn;
 
 pub use self::error::StoreError;
 pub use self::export::{EntryWriter, exported_entries};
+pub use self::files::SideFile;
 pub use self::format::{DataDir, entry_names};
 pub use self::loss_marker::{LastRun, LossMarker};
 #[cfg(any(test, feature = "test-support"))]

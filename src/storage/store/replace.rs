@@ -12,9 +12,9 @@ use std::{fs, io};
 
 use super::clear::{DATA_SUBDIRS, MARKER, remove_data};
 use super::files::sync_dir;
-use super::format::{DataDir, FORMAT_FILE, LOCK_FILE};
+use super::format::{DataDir, LOCK_FILE};
 use super::sled::sync_all;
-use super::{KvStore, SledStore, StoreBuilder, StoreError};
+use super::{KvStore, SideFile, SledStore, StoreBuilder, StoreError};
 use crate::disk::private;
 
 /// Files that hold no data and are not copied: spare journal files, and snapshots that sled leaves if it is killed
@@ -29,8 +29,8 @@ impl DataDir {
     pub fn copy(from: &Path, to: &Path, with_data: bool) -> Result<(), StoreError> {
         // `LOCK` is not copied, because Windows does not allow reading a locked file.
         private::create_file(&to.join(LOCK_FILE)).map_err(StoreError::io("create", &to.join(LOCK_FILE)))?;
-        let format = from.join(FORMAT_FILE);
-        streamkeeper_platform::fs::copy(&format, &to.join(FORMAT_FILE)).map_err(StoreError::io("copy", &format))?;
+        let format = SideFile::FORMAT.path(from);
+        streamkeeper_platform::fs::copy(&format, &SideFile::FORMAT.path(to)).map_err(StoreError::io("copy", &format))?;
         if with_data { copy_data(from, to, &DATA_SUBDIRS) } else { Ok(()) }
     }
 

@@ -4,16 +4,14 @@
 //! retention. A restore creates the file empty, which stands for a new hold of all earlier time.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::path::Path;
-use std::{fs, io};
 
 use streamkeeper_base::types::{Skip, TimestampMs, TopicId};
 use streamkeeper_platform::clock::HOLD_MS;
 
-use super::files::replace_file;
+use super::{SideFile, StoreError};
 use crate::disk::Disk;
-
-pub const FILE_NAME: &str = "RETENTION_HOLD";
 
 /// The contents of the file. Each hold has its remaining milliseconds.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -26,18 +24,16 @@ pub struct StoredHolds {
 }
 
 /// Starts the hold of a restore, durably.
-pub fn create(disk: &dyn Disk, data_dir: &Path) -> io::Result<()> {
-    replace_file(disk, &data_dir.join(FILE_NAME), b"")?;
-    disk.sync_dir(data_dir)
+pub fn create(disk: &dyn Disk, data_dir: &Path) -> Result<(), StoreError> {
+    SideFile::RETENTION_HOLD.write(disk, data_dir, b"")
 }
 
 /// A file that cannot be read counts as that of a restore, which loses no data.
 pub fn read(data_dir: &Path, wall: TimestampMs) -> StoredHolds {
-    let path = data_dir.join(FILE_NAME);
-    if !path.exists() {
+    if !SideFile::RETENTION_HOLD.exists(data_dir) {
         return StoredHolds::default();
     }
-    let holds = parse(&fs::read_to_string(path).unwrap_or_default(), wall);
+    let holds = parse(&SideFile::RETENTION_HOLD.text(data_dir).unwrap_or_default(), wall);
     let restore = || StoredHolds { skips: vec![(Skip::restore(wall), HOLD_MS)], ..StoredHolds::default() };
     holds.filter(|holds| *holds != StoredHolds::default()).unwrap_or_else(restore)
 }
@@ -66,7 +62,7 @@ pub fn write(disk: &dyn Disk, data_dir: &Path, holds: &StoredHolds) -> io::Resul
     let seen = holds.seen.iter().map(|time| format!("seen {}\n", time.0));
     let skips = holds.skips.iter().map(|(skip, ms)| format!("skip {} {} {ms}\n", skip.end.0, skip.length_ms));
     let topics = holds.topics.iter().map(|((id, until), ms)| format!("{id} {until} {ms}\n"));
-    replace_file(disk, &data_dir.join(FILE_NAME), seen.chain(skips).chain(topics).collect::<String>().as_bytes())
+    SideFile::RETENTION_HOLD.replace(disk, data_dir, seen.chain(skips).chain(topics).collect::<String>().as_bytes())
 }
 
 #[cfg(test)]
@@ -87,7 +83,7 @@ mod tests {
         write(&RealDisk::without_sync(), dir.path(), &holds).unwrap();
         assert_eq!(read(), holds);
         for (text, ms) in [("", HOLD_MS), ("seen 5\n\0", HOLD_MS), ("broker 5\n", 5), ("1500\n", 500)] {
-            fs::write(dir.path().join(FILE_NAME), text).unwrap();
+            std::fs::write(SideFile::RETENTION_HOLD.path(dir.path()), text).unwrap();
             assert_eq!(read().skips, [(Skip::restore(TimestampMs(1000)), ms)], "{text:?}");
         }
     }

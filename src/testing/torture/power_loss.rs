@@ -11,7 +11,7 @@ use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
-use streamkeeper_storage::store::origin;
+use streamkeeper_storage::store::SideFile;
 
 use super::WorkloadRng;
 
@@ -42,7 +42,7 @@ pub(super) fn lose_power(data: &Path, synced: &Path, survival_percent: u64, rng:
     let new = data.with_extension("new");
     power_loss.rebuild(&root, &new)?;
     // The rebuilt directory stands for the original, so the broker must not recognize it as a copy.
-    let origin_file = new.join(origin::FILE_NAME);
+    let origin_file = SideFile::ORIGIN.path(&new);
     if origin_file.exists() {
         fs::remove_file(origin_file)?;
     }

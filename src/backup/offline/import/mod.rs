@@ -16,7 +16,8 @@ use streamkeeper_batch::{BatchBuilder, BatchError, BatchHeader, set_leader_epoch
 use streamkeeper_log::{DirStatus, LogOptions, LogWriter, Logs, RecoveredOffsets, SegmentSettings};
 use streamkeeper_platform::clock::Clock;
 use streamkeeper_storage::disk::{Disk, RealDisk, shell_path};
-use streamkeeper_storage::store::{DataDir, import_progress, kept_retention, origin};
+use streamkeeper_storage::store::{DataDir, SideFile};
+use streamkeeper_runtime::kept_retention;
 use tracing::subscriber::{NoSubscriber, with_default};
 
 pub use self::state::NewState;
@@ -194,17 +195,17 @@ impl From<BatchError> for OfflineError {
 
 /// Locks the directory, and returns what earlier runs have copied.
 fn lock(path: &Path, cluster_id: ClusterId) -> Result<(DataDir, Progress), OfflineError> {
-    if import_progress::read(path)?.is_none() {
+    if SideFile::IMPORT.read(path)?.is_none() {
         let progress = Progress { cluster_id: cluster_id.to_string(), lsn: Lsn(0), partitions: BTreeMap::new() };
         return Ok((DataDir::begin(path, cluster_id)?, progress));
     }
     let dir = DataDir::open_without_format(path, cluster_id)?;
     let reject = |reason: &str| OfflineError::Rejected(format!("{} {reason}; use a new directory", shell_path(path)));
-    if path.join(origin::FILE_NAME).exists() {
+    if SideFile::ORIGIN.exists(path) {
         return Err(reject("has been used by a broker, whose changes an import would destroy"));
     }
-    let progress: Progress = serde_json::from_slice(&import_progress::read(path)?.unwrap_or_default())
-        .map_err(|error| reject(&format!("has an unreadable {} file ({error})", import_progress::FILE_NAME)))?;
+    let progress: Progress = serde_json::from_slice(&SideFile::IMPORT.read(path)?.unwrap_or_default())
+        .map_err(|error| reject(&format!("has an unreadable {} file ({error})", SideFile::IMPORT.name)))?;
     if progress.cluster_id != dir.cluster_id().to_string() {
         return Err(reject(&format!("is a copy of another cluster, {}", progress.cluster_id)));
     }
@@ -213,7 +214,7 @@ fn lock(path: &Path, cluster_id: ClusterId) -> Result<(DataDir, Progress), Offli
 
 fn save(disk: &dyn Disk, dir: &DataDir, progress: &Progress) -> Result<(), OfflineError> {
     let json = serde_json::to_vec(progress).expect("the progress has only numbers and strings");
-    Ok(import_progress::write(disk, dir.path(), &json)?)
+    Ok(SideFile::IMPORT.write(disk, dir.path(), &json)?)
 }
 
 /// Opens the logs, and removes from them what `progress` does not cover.

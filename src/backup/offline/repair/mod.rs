@@ -15,7 +15,8 @@ use streamkeeper_log::{BackupLog, BackupSegment, DamagedLog, OpenBackupFile, Ref
 use streamkeeper_platform::progress;
 use streamkeeper_platform::stdout::print;
 use streamkeeper_storage::disk::{bytes_under, repair_command, shell_path};
-use streamkeeper_storage::store::{DataDir, StoreError, exported_entries, last_backup};
+use streamkeeper_storage::store::{DataDir, StoreError, exported_entries};
+use streamkeeper_node::backup::last_backup;
 
 use self::history::Histories;
 use super::OfflineError;

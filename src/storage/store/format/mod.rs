@@ -12,14 +12,11 @@ use std::io::{self, Read, Seek, Write};
 use std::path::{Path, PathBuf};
 use streamkeeper_base::types::ClusterId;
 
-use super::files::{replace_file, sync_dir};
+use super::files::sync_dir;
 use super::migrate::{self, FORMAT, OLDEST_FORMAT, OLDEST_READER};
-use super::{StoreError, clear, import_progress, initial_options, kept_retention, last_backup, retention_hold};
+use super::{SideFile, StoreError, clear};
 use crate::disk::{Disk, FileLock, RealDisk, private};
 
-pub(super) const FORMAT_FILE: &str = "FORMAT";
-/// The temporary file used to write `FORMAT`. It is ignored if a crash leaves it behind.
-const NEW_FORMAT_FILE: &str = "FORMAT.new";
 pub(super) const LOCK_FILE: &str = "LOCK";
 /// An upper bound on the size of a valid `FORMAT` file.
 const MAX_FORMAT_BYTES: u64 = 4096;
@@ -118,7 +115,7 @@ impl DataDir {
 
     /// Whether the directory has been backed up, but has no KV store, journal or logs.
     pub fn has_been_emptied(&self) -> Result<bool, StoreError> {
-        if !self.path.join(last_backup::TIME_FILE).exists() {
+        if !SideFile::LAST_BACKUP.exists(&self.path) {
             return Ok(false);
         }
         for dir in [self.store_dir(), self.journal_dir(), self.logs_dir()] {
@@ -135,10 +132,8 @@ impl DataDir {
         if !self.has_been_emptied()? {
             return Ok(());
         }
-        let file = self.path.join(last_backup::TIME_FILE);
         tracing::warn!(dir = %self.path.display(), "the data directory has no data; if it had any, restore a backup");
-        replace_file(disk, &file, b"0\n").map_err(StoreError::io("write", &file))?;
-        disk.sync_dir(&self.path).map_err(StoreError::io("sync", &self.path))
+        SideFile::LAST_BACKUP.write(disk, &self.path, b"0\n")
     }
 
     /// Checks that the subdirectories are writable. Without this check at startup, the broker would stop later, at the
@@ -221,11 +216,10 @@ impl DataDir {
     /// Removes the files of a directory that was begun but not finished.
     pub fn discard(&self) {
         // `FORMAT` goes first, because it would make the remains a valid directory.
-        let others =
-            [retention_hold::FILE_NAME, kept_retention::FILE_NAME, initial_options::FILE_NAME, last_backup::TIME_FILE];
-        for name in std::iter::once(FORMAT_FILE).chain(others) {
-            let _ = streamkeeper_platform::fs::remove_file(&self.path.join(name));
-            let _ = streamkeeper_platform::fs::remove_file(&self.path.join(name).with_extension("new"));
+        let others = [SideFile::RETENTION_HOLD, SideFile::KEPT_RETENTION, SideFile::INITIAL_OPTIONS, SideFile::LAST_BACKUP];
+        for file in std::iter::once(SideFile::FORMAT).chain(others) {
+            let _ = streamkeeper_platform::fs::remove_file(&file.path(&self.path));
+            let _ = streamkeeper_platform::fs::remove_file(&file.new_path(&self.path));
         }
         for dir in [self.journal_dir(), self.store_dir(), self.second_copy_dir(), self.logs_dir()] {
             let _ = streamkeeper_platform::fs::remove_dir_all(&dir);
@@ -235,7 +229,7 @@ impl DataDir {
 
     /// Makes the directory invalid until [`DataDir::finish`], and removes its KV store and its journal.
     pub fn keep_only_logs(&self) -> Result<(), StoreError> {
-        let format = self.path.join(FORMAT_FILE);
+        let format = SideFile::FORMAT.path(&self.path);
         clear::ignore_not_found(streamkeeper_platform::fs::remove_file(&format), &format)?;
         sync_dir(&self.path)?;
         let dirs = [self.journal_dir(), self.store_dir(), self.second_copy_dir()];
@@ -250,7 +244,7 @@ impl DataDir {
 
     /// Whether `path` is a data directory.
     pub fn exists(path: &Path) -> bool {
-        path.join(FORMAT_FILE).is_file()
+        SideFile::FORMAT.path(path).is_file()
     }
 
     /// Whether `path` is a data directory that no running process has locked.
@@ -325,16 +319,18 @@ fn listed_names(dir: &Path) -> io::Result<Vec<String>> {
 
 /// Whether a directory has at most the files of a process that ended before it had stored anything.
 fn is_unused(names: &[String]) -> bool {
-    names.iter().all(|name| [LOCK_FILE, NEW_FORMAT_FILE, import_progress::NEW_FILE_NAME].contains(&name.as_str()))
+    let unfinished = [SideFile::FORMAT.name, SideFile::IMPORT.name];
+    let is_unfinished = |name: &str| name.strip_suffix(".new").is_some_and(|name| unfinished.contains(&name));
+    names.iter().all(|name| name == LOCK_FILE || is_unfinished(name))
 }
 
 /// Returns whether the directory exists. Fails if `path` cannot be used as a data directory.
 fn check_path(path: &Path) -> Result<bool, StoreError> {
     let Some(names) = entry_names(path)? else { return Ok(false) };
     let has = |expected: &str| names.iter().any(|name| name == expected);
-    if has(FORMAT_FILE) || is_unused(&names) {
+    if has(SideFile::FORMAT.name) || is_unused(&names) {
         Ok(true)
-    } else if has(import_progress::FILE_NAME) {
+    } else if has(SideFile::IMPORT.name) {
         Err(StoreError::UnfinishedImport { path: path.to_owned() })
     } else if has(KAFKA_META_FILE) {
         Err(StoreError::KafkaData { path: path.to_owned() })
@@ -412,7 +408,7 @@ fn lock_read_only(path: &Path) -> Result<FileLock, StoreError> {
 
 impl Format {
     fn read(dir: &Path) -> Result<Option<Self>, StoreError> {
-        let path = dir.join(FORMAT_FILE);
+        let path = SideFile::FORMAT.path(dir);
         let file = match File::open(&path) {
             Ok(file) => file,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -480,8 +476,8 @@ impl Format {
 
     /// Atomically and durably replaces the `FORMAT` file.
     fn write(self, disk: &dyn Disk, dir: &Path) -> Result<Self, StoreError> {
-        let written = replace_file(disk, &dir.join(FORMAT_FILE), self.text().as_bytes());
-        written.map_err(write_error("write", &dir.join(NEW_FORMAT_FILE)))?;
+        let written = SideFile::FORMAT.replace(disk, dir, self.text().as_bytes());
+        written.map_err(write_error("write", &SideFile::FORMAT.new_path(dir)))?;
         disk.sync_dir(dir).map_err(StoreError::io("sync", dir))?;
         Ok(self)
     }

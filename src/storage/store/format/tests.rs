@@ -73,11 +73,11 @@ fn last_backup_is_forgotten_only_if_all_data_is_gone() {
         let data = dir.path().join(name).join("1");
         fs::create_dir_all(&data).unwrap();
         drop(open(dir.path()).unwrap());
-        assert_eq!(last_backup::read(dir.path()).map(|time| time.0), Some(10), "{name}");
+        assert_eq!(SideFile::LAST_BACKUP.text(dir.path()).unwrap(), "10\n", "{name}");
 
         fs::remove_dir(&data).unwrap();
         drop(open(dir.path()).unwrap());
-        assert_eq!(last_backup::read(dir.path()).map(|time| time.0), Some(0), "{name}");
+        assert_eq!(SideFile::LAST_BACKUP.text(dir.path()).unwrap(), "0\n", "{name}");
     }
 }
 

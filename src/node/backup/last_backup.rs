@@ -4,44 +4,39 @@ use std::io;
 use std::path::Path;
 
 use streamkeeper_base::types::TimestampMs;
-
-use super::files::{read_time, replace_file};
-use crate::disk::{Disk, private};
-
-pub(super) const TIME_FILE: &str = "LAST_BACKUP";
-/// Exists from the start of a backup until one completes, so that a crash counts as a failure.
-const INCOMPLETE_FILE: &str = "BACKUP_INCOMPLETE";
+use streamkeeper_storage::disk::{Disk, private};
+use streamkeeper_storage::store::SideFile;
 
 /// The time at which the last complete backup began. `None` if there has been none, or if the file is unreadable.
 pub fn read(data_dir: &Path) -> Option<TimestampMs> {
-    read_time(&data_dir.join(TIME_FILE))
+    SideFile::LAST_BACKUP.text(data_dir)?.trim().parse().ok().map(TimestampMs)
 }
 
 /// Whether a backup has started since the last complete one.
-pub fn is_incomplete(data_dir: &Path) -> bool {
-    data_dir.join(INCOMPLETE_FILE).exists()
+pub(super) fn is_incomplete(data_dir: &Path) -> bool {
+    SideFile::BACKUP_INCOMPLETE.exists(data_dir)
 }
 
-pub fn write_incomplete(data_dir: &Path) -> io::Result<()> {
-    private::options().append(true).create(true).open(data_dir.join(INCOMPLETE_FILE))?;
+pub(super) fn write_incomplete(data_dir: &Path) -> io::Result<()> {
+    private::options().append(true).create(true).open(SideFile::BACKUP_INCOMPLETE.path(data_dir))?;
     Ok(())
 }
 
 /// Records a complete backup. Only one thread may call this at a time.
 pub fn write(disk: &dyn Disk, data_dir: &Path, began: TimestampMs) -> io::Result<()> {
-    let time_file = data_dir.join(TIME_FILE);
-    let written = replace_file(disk, &time_file, format!("{}\n", began.0).as_bytes());
+    let written = SideFile::LAST_BACKUP.replace(disk, data_dir, format!("{}\n", began.0).as_bytes());
     // One of the files must remain even on a full disk. Otherwise a restart would turn the backup alerts off.
-    if time_file.exists() && is_incomplete(data_dir) {
-        disk.remove_file(&data_dir.join(INCOMPLETE_FILE))?;
+    if SideFile::LAST_BACKUP.exists(data_dir) && is_incomplete(data_dir) {
+        disk.remove_file(&SideFile::BACKUP_INCOMPLETE.path(data_dir))?;
     }
     written
 }
 
 #[cfg(test)]
 mod tests {
+    use streamkeeper_storage::disk::RealDisk;
+
     use super::*;
-    use crate::disk::RealDisk;
 
     #[test]
     fn first_backup_stays_incomplete_if_its_time_cannot_be_written() {
