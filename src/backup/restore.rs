@@ -15,9 +15,7 @@ use streamkeeper_log::partition_dir;
 use streamkeeper_node::backup::last_backup;
 use streamkeeper_runtime::kept_retention;
 use streamkeeper_storage::disk::{Disk, RealDisk, Stream, private, shell_path, sync_all};
-use streamkeeper_storage::store::{
-    DataDir, SledStore, StoreBuilder, exported_entries, SideFile, retention_hold,
-};
+use streamkeeper_storage::store::{DataDir, SideFile, SledStore, StoreBuilder, exported_entries, retention_hold};
 
 use super::archive::read_archive;
 use super::contents::BackupContents;

@@ -54,7 +54,7 @@ impl PartitionLog {
         let LeaderEpochs { current, starts } = &self.shared().epochs;
         let current = current.load(Ordering::Relaxed);
         // No run has such a small epoch, so it says nothing about this log. Go clients send 0 if they know none.
-        if epoch == current || epoch < LEADER_EPOCH_MIN.min(current) {
+        if epoch == current || epoch < LEADER_EPOCH_MIN {
             return Some(self.bounds().high_watermark);
         }
         let (starts, partition) = (starts.read(), self.partition());

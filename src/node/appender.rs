@@ -17,7 +17,7 @@ use streamkeeper_runtime::commit::logs as commit;
 use streamkeeper_storage::journal::{Entry, Item, Reference};
 use tokio::sync::watch;
 
-use crate::segment_settings::{SegmentSettingsCache, segment_settings};
+use crate::segment_settings::SegmentSettingsCache;
 use crate::{Cluster, Durability, Options};
 
 /// A change to publish to readers.
@@ -44,7 +44,7 @@ pub enum Update {
 /// The committer's access to the partition logs, and to the images of ACLs and schemas.
 pub struct Appender {
     pub writer: LogWriter,
-    pub(crate) logs: Arc<Logs>,
+    pub(crate) readers: Arc<Logs>,
     pub(crate) access: watch::Sender<Arc<AccessImage>>,
     pub(crate) registry: watch::Sender<Arc<RegistryImage>>,
     config: Arc<Config>,
@@ -58,11 +58,11 @@ pub struct Appender {
 }
 
 impl Appender {
-    pub(crate) fn new(writer: LogWriter, logs: Arc<Logs>, cluster: &Cluster, options: &Options) -> Self {
+    pub(crate) fn new(writer: LogWriter, readers: Arc<Logs>, cluster: &Cluster, options: &Options) -> Self {
         let Options { config, clock, durability, .. } = options.clone();
         let access = watch::Sender::new(Arc::clone(cluster.access.hard.image()));
         let registry = watch::Sender::new(Arc::clone(cluster.registry.hard.image()));
-        Self { writer, logs, access, registry, config, clock, durability, recovered: BTreeSet::new() }
+        Self { writer, readers, access, registry, config, clock, durability, recovered: BTreeSet::new() }
     }
 
     /// Ends the startup. The next append is the committer's.
@@ -135,9 +135,10 @@ impl commit::Logs for Appender {
     }
 
     fn append_at_startup(&mut self, entries: &[Entry], image: &MetadataImage) -> Result<(), Failure> {
+        let mut settings_cache = SegmentSettingsCache::new(image, &self.config);
         for item in entries.iter().flat_map(|entry| &entry.items) {
             let Item::Append { partition, base_offset, ref batch } = *item else { continue };
-            let settings = segment_settings(image, &self.config, partition.topic_id);
+            let settings = settings_cache.get(partition.topic_id);
             let appended = self.writer.append(partition, Offset(base_offset), batch, &settings, self.clock.now());
             appended.map_err(Failure::logs)?;
         }
@@ -156,12 +157,12 @@ impl commit::Logs for Appender {
     fn publish(&mut self, update: Update) -> Result<(), Failure> {
         match update {
             Update::LogEnd { partition, high_watermark, last_stable_offset } => {
-                self.logs.publish(partition, high_watermark, last_stable_offset);
+                self.readers.publish(partition, high_watermark, last_stable_offset);
             }
-            Update::Aborted(partition, aborted) => self.logs.note_aborted(partition, aborted),
-            Update::AbortedForgotten(partition, marker) => self.logs.forget_aborted(partition, marker),
+            Update::Aborted(partition, aborted) => self.readers.note_aborted(partition, aborted),
+            Update::AbortedForgotten(partition, marker) => self.readers.forget_aborted(partition, marker),
             Update::LogStart(partition, start) => {
-                self.logs.raise_log_start(partition, start);
+                self.readers.raise_log_start(partition, start);
                 self.writer.raise_log_start(partition, start);
             }
             Update::Roll(partition, base_offset) => self.writer.roll(partition, base_offset).map_err(Failure::logs)?,

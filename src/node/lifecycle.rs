@@ -96,7 +96,7 @@ impl LoadedRuntime {
         appender.begin_commits();
         let writes = appender.writer.background_writes();
         let (logs, access, registry) =
-            (Arc::clone(&appender.logs), appender.access.subscribe(), appender.registry.subscribe());
+            (Arc::clone(&appender.readers), appender.access.subscribe(), appender.registry.subscribe());
         let mut runtime = self.0.start();
         runtime.spawn_thread("segment-writer", move || writes.into_iter().for_each(BackgroundWrite::run));
 

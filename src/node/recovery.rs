@@ -54,21 +54,17 @@ enum LogsError {
 /// open.
 pub fn recover(
     options: &Options,
-    mut source: RecoverySource,
+    source: RecoverySource,
     rng: Rng,
     open_files_max: usize,
 ) -> Result<Recovered, OpenError> {
     let (disk, logs_dir) = (Arc::clone(&source.disk), source.logs_dir.clone());
     let batches = Arc::new(UnsyncedBatches::new(Arc::clone(&disk), logs_dir.clone()));
-    let journal_options =
-        journal::Options { disk: Arc::clone(&disk), dir: source.journal_dir.clone(), file_bytes: 0, batches };
-    let checkpoint_lsn = source.store.checkpoint_lsn()?;
-    reject_orphaned_logs(&journal_options, &logs_dir, checkpoint_lsn)?;
-
+    let check = |journal: &journal::Options, checkpoint| reject_orphaned_logs(journal, &logs_dir, checkpoint);
     let mut suffix = JournalSuffix::default();
-    let batches = Arc::clone(&journal_options.batches);
-    let mut replayed = Replayed::read(options, source, rng, batches, &mut |entry| suffix.track(entry))?;
-    let Replayed { engine, dirty, store, memory, disk: retrying, .. } = &mut replayed;
+    let mut replayed = Replayed::read(options, source, rng, batches, &check, &mut |entry| suffix.track(entry))?;
+    let Replayed { ref mut engine, ref dirty, ref mut store, ref memory, ref journal_options, checkpoint_lsn, .. } =
+        replayed;
     let bounds = recovered_bounds(engine, &suffix, dirty);
     let image = Arc::clone(engine.image());
 
@@ -86,10 +82,10 @@ pub fn recover(
             engine.extension.partitions.hard.partition_state(partition).log_end_offset,
         );
     }
-    log_writer.set_write_disk(Arc::clone(retrying));
+    log_writer.set_write_disk(Arc::clone(&journal_options.disk));
 
     if dirty.has_appends() {
-        append_journaled_batches(options, &journal_options, checkpoint_lsn, engine, &mut log_writer)?;
+        append_journaled_batches(options, journal_options, checkpoint_lsn, engine, &mut log_writer)?;
     }
     publish_partition_state(engine, &logs);
     let appender = Appender::new(log_writer, logs, &engine.extension, options);

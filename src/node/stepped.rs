@@ -75,7 +75,7 @@ pub fn start_in_tasks(mut config: Config, clock: Clock, seed: u64) -> Handle {
     let (inbox, mut queued) = mpsc::channel(500);
     let handle = Handle::minimal(
         Shared::minimal(inbox, committer.image.subscribe(), config, clock.clone()),
-        Arc::clone(&committer.logs.logs),
+        Arc::clone(&committer.logs.readers),
     );
     tokio::spawn(async move {
         loop {

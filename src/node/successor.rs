@@ -59,7 +59,7 @@ pub(super) fn prepare_to_serve(
 
     recovered
         .step(Input::Metadata(metadata::Input::BeginLeaderEpoch { last_seen: previous_epoch, is_rollback: false }))?;
-    recovered.logs.logs.begin_leader_epoch(
+    recovered.logs.readers.begin_leader_epoch(
         recovered.engine.image().leader_epoch,
         recovered.engine.extension.partitions.hard.leader_epochs(),
     );

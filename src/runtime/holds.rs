@@ -27,7 +27,6 @@ pub struct Holds {
     ends: BTreeMap<HeldTopic, TimestampMs>,
     /// The topics at startup, while the hold of a restore lasts.
     restored: Option<Arc<MetadataImage>>,
-    next_save: TimestampMs,
     clock: Clock,
     data_dir: PathBuf,
 }
@@ -51,29 +50,22 @@ impl Holds {
         Self {
             ends: topics.into_iter().map(|(topic, ms)| (topic, now.plus_ms(ms))).collect_map(),
             restored: restore_minutes.map(|_| Arc::clone(image)),
-            next_save: now.plus_ms(SAVE_INTERVAL_MS),
             clock,
             data_dir,
         }
     }
 
     /// Starts the holds that topic configs request, ends those whose time is up, and saves the remaining times.
-    pub fn update<X: Extension>(&mut self, handle: &Handle<X>) {
+    pub(crate) fn update<X: Extension>(&mut self, handle: &Handle<X>) {
         let now = handle.now();
         let image = handle.image();
         let holds = image.topics.values().filter_map(|topic| self.hold_of(topic));
         // An ended hold is remembered for as long as its config would start it again.
-        let ends = holds.filter(|((_, until), end)| *end > now || self.requested_ms(*until) > 0).collect_map();
+        self.ends = holds.filter(|((_, until), end)| *end > now || self.requested_ms(*until) > 0).collect_map();
         if self.restored.take_if(|_| !handle.expiry_time().is_restored()).is_some() {
             tracing::info!("the hold after the restore has ended; records and committed offsets expire again");
         }
-        if !ends.keys().eq(self.ends.keys()) {
-            self.next_save = now;
-        }
-        self.ends = ends;
-        if self.next_save <= now && self.save(handle) {
-            self.next_save = now.plus_ms(SAVE_INTERVAL_MS);
-        }
+        self.save(handle);
     }
 
     /// The hold that a topic's config requests, and its end. The config decides the length once, at the start.
@@ -94,12 +86,11 @@ impl Holds {
         StoredHolds { seen: Some(seen), skips, topics }
     }
 
-    /// Has the checkpointer write the file, so that no write outlives the lock on the data directory. Returns `false` if
-    /// the checkpointer is busy.
-    pub(crate) fn save<X: Extension>(&self, handle: &Handle<X>) -> bool {
+    /// Has the checkpointer write the file, so that no write outlives the lock on the data directory.
+    fn save<X: Extension>(&self, handle: &Handle<X>) {
         let (disk, data_dir, holds) = (handle.shared.durability.disk(), self.data_dir.clone(), self.to_stored());
-        // After an error, a restart only extends the holds.
-        handle.try_run_on_checkpointer(Box::new(move |_| drop(retention_hold::write(&disk, &data_dir, &holds))))
+        // After an error, or if the checkpointer is busy, a restart only extends the holds.
+        handle.try_run_on_checkpointer(Box::new(move |_| drop(retention_hold::write(&disk, &data_dir, &holds))));
     }
 
     /// Whether the topic's config requests a hold that has not ended.
@@ -109,12 +100,12 @@ impl Holds {
 
     /// The topics at startup, while the hold of a restore lasts.
     pub fn restored(&self) -> Option<&MetadataImage> {
-        self.restored.as_deref()
+        self.restored.as_deref().filter(|_| self.clock.expiry_time().is_restored())
     }
 }
 
-/// Keeps the holds up to date while the runtime runs.
-pub async fn run<X: Extension>(handle: Handle<X>, holds: Arc<Mutex<Holds>>) {
+/// Keeps the stored holds up to date while the runtime runs. Whether data is held never waits for an update.
+pub(crate) async fn run<X: Extension>(handle: Handle<X>, holds: Arc<Mutex<Holds>>) {
     loop {
         handle.sleep_until(handle.now().plus_ms(SAVE_INTERVAL_MS)).await;
         holds.lock().update(&handle);

@@ -207,7 +207,7 @@ impl<X: Extension> Runtime<X> {
     /// # Errors
     /// The [`Failure`], if a write has failed or a task has panicked.
     pub async fn stop(self) -> Result<(), Failure> {
-        self.holds.lock().save(&self.handle);
+        self.holds.lock().update(&self.handle);
         self.stop.cancel();
         // The results can be ignored, because a task reports its panic in the status.
         join_all(self.maintenance).await;

@@ -36,7 +36,8 @@ impl Standalone {
             if source.disk.list(&source.logs_dir).is_ok_and(|entries| entries.iter().any(|entry| entry.is_dir)) {
                 return Err(has_records());
             }
-            let mut replayed = Replayed::<Self>::read(options, source, rng, Arc::new(NoBatches), &mut |_| {})?;
+            let mut replayed =
+                Replayed::<Self>::read(options, source, rng, Arc::new(NoBatches), &|_, _| Ok(()), &mut |_| {})?;
             if replayed.dirty.has_appends() {
                 return Err(has_records());
             }

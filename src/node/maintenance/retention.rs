@@ -98,7 +98,6 @@ impl RetentionTask {
             let next_roll_check = handle.now().plus_ms(backoff_ms.max(ROLL_CHECK_MS_MIN));
             schedule.wait_until(handle, next_deletion.min(next_roll_check)).await;
 
-            self.holds.lock().update(&**handle);
             let should_delete =
                 handle.now() >= next_deletion || schedule.is_requested() || self.trimmer.space.is_near_floor();
             let result = self.pass(handle, should_delete, schedule.forced_topic()).await;

@@ -201,7 +201,7 @@ pub fn observe(dir: &Path) -> Result<Observations, String> {
     for topic in opened.engine.image().topics.values() {
         for partition in 0..topic.partition_count {
             let partition = TopicPartition { topic_id: topic.id, partition };
-            let Some(log) = opened.logs.logs.get(partition) else { continue };
+            let Some(log) = opened.logs.readers.get(partition) else { continue };
             let name = format!("{}-{}", topic.name, partition.partition);
             observations.insert(format!("{name} bounds"), Ok(format!("{:?}", log.bounds())));
             read_log(&log, &name, &mut observations);

@@ -87,23 +87,25 @@ pub struct Replayed<X: Extension> {
     /// The journal's changes after the checkpoint.
     pub dirty: DirtyState,
     pub memory: Budget,
-    /// The disk that the journal writes to.
-    pub disk: Arc<dyn Disk>,
+    /// Has the disk that the journal writes to.
+    pub journal_options: journal::Options,
+    pub checkpoint_lsn: Lsn,
     journal: Journal,
     space_wait: Arc<SpaceWait>,
     identity: Identity,
-    checkpoint_lsn: Lsn,
     last_lsn: Lsn,
     records: usize,
 }
 
 impl<X: Extension> Replayed<X> {
-    /// Replays the KV store and the journal. `visit` gets the journal's entries after the checkpoint.
+    /// Replays the KV store and the journal. `check` can reject the directory, given the checkpoint's LSN, before
+    /// the journal is changed. `visit` gets the journal's entries after the checkpoint.
     pub fn read(
         options: &Options,
         source: RecoverySource,
         rng: Rng,
         batches: Arc<dyn ReferencedBatches>,
+        check: &dyn Fn(&journal::Options, Lsn) -> Result<(), OpenError>,
         visit: &mut dyn FnMut(&Entry),
     ) -> Result<Self, OpenError> {
         let RecoverySource { disk, journal_dir: dir, mut store, identity, .. } = source;
@@ -111,7 +113,8 @@ impl<X: Extension> Replayed<X> {
         let space_wait = Arc::new(SpaceWait::new(Arc::clone(&disk), dir.clone()));
         let disk: Arc<dyn Disk> = Arc::new(RetryingDisk { disk, policy: Arc::clone(&space_wait) });
         let file_bytes = CheckpointPolicy::of(&options.config).file_bytes;
-        let journal_options = journal::Options { disk: Arc::clone(&disk), dir, file_bytes, batches };
+        let journal_options = journal::Options { disk, dir, file_bytes, batches };
+        check(&journal_options, checkpoint_lsn)?;
 
         let mut dirty = DirtyState::default();
         let (journal, scan) = Journal::open(&journal_options, checkpoint_lsn, &mut |entry| {
@@ -131,7 +134,7 @@ impl<X: Extension> Replayed<X> {
             store,
             dirty,
             memory,
-            disk,
+            journal_options,
             journal,
             space_wait,
             identity,
@@ -143,7 +146,8 @@ impl<X: Extension> Replayed<X> {
 
     /// Builds the soft state. The caller must have confirmed the store.
     pub fn finish(self, options: &Options, logs: X::Logs) -> Recovered<X> {
-        let Self { mut engine, store, dirty, memory, disk, mut journal, space_wait, checkpoint_lsn, .. } = self;
+        let Self { mut engine, store, dirty, memory, journal_options, mut journal, space_wait, checkpoint_lsn, .. } =
+            self;
         journal.limit_disk_bytes(CheckpointPolicy::of(&options.config).disk_bytes_max);
         // Loading may take longer than a session timeout, so start all timers from the current time.
         engine.read_clock(&options.clock);
@@ -159,7 +163,7 @@ impl<X: Extension> Replayed<X> {
             dirty,
             loaded,
             memory,
-            disk,
+            disk: journal_options.disk,
             loss_marker: None,
         }
     }

@@ -30,7 +30,8 @@ impl DataDir {
         // `LOCK` is not copied, because Windows does not allow reading a locked file.
         private::create_file(&to.join(LOCK_FILE)).map_err(StoreError::io("create", &to.join(LOCK_FILE)))?;
         let format = SideFile::FORMAT.path(from);
-        streamkeeper_platform::fs::copy(&format, &SideFile::FORMAT.path(to)).map_err(StoreError::io("copy", &format))?;
+        streamkeeper_platform::fs::copy(&format, &SideFile::FORMAT.path(to))
+            .map_err(StoreError::io("copy", &format))?;
         if with_data { copy_data(from, to, &DATA_SUBDIRS) } else { Ok(()) }
     }
 

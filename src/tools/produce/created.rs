@@ -137,9 +137,13 @@ async fn set_configs(admin: &mut Admin, topic: &str, configs: &Configs) -> Resul
     let changes = configs.iter().map(|(key, value)| (key.as_str(), Some(value.as_str()))).collect_map();
     admin.alter_topic_configs(topic, &changes).await?;
     for _ in 0..CHECKS_MAX {
-        let entries = admin.topic_configs(&[topic]).await.and_then(all).unwrap_or_default();
-        let mut entries = entries.into_values().flatten();
-        if entries.all(|entry| configs.get(&entry.name).is_none_or(|value| entry.value.as_ref() == Some(value))) {
+        // A failed read shows nothing, so it is repeated too.
+        if let Ok(entries) = admin.topic_configs(&[topic]).await.and_then(all)
+            && entries
+                .into_values()
+                .flatten()
+                .all(|entry| configs.get(&entry.name).is_none_or(|value| entry.value.as_ref() == Some(value)))
+        {
             break;
         }
         tokio::time::sleep(CHECK_INTERVAL).await;

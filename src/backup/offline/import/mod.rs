@@ -15,9 +15,9 @@ use streamkeeper_base::types::{ClusterId, Lsn, Offset, TimestampMs, TopicId, Top
 use streamkeeper_batch::{BatchBuilder, BatchError, BatchHeader, set_leader_epoch};
 use streamkeeper_log::{DirStatus, LogOptions, LogWriter, Logs, RecoveredOffsets, SegmentSettings};
 use streamkeeper_platform::clock::Clock;
+use streamkeeper_runtime::kept_retention;
 use streamkeeper_storage::disk::{Disk, RealDisk, shell_path};
 use streamkeeper_storage::store::{DataDir, SideFile};
-use streamkeeper_runtime::kept_retention;
 use tracing::subscriber::{NoSubscriber, with_default};
 
 pub use self::state::NewState;

@@ -12,11 +12,11 @@ use std::sync::Arc;
 use streamkeeper_base::types::printable::{format_offsets, printable};
 use streamkeeper_base::types::{ClusterId, TimestampMs, TopicId, TopicImage, TopicPartition};
 use streamkeeper_log::{BackupLog, BackupSegment, DamagedLog, OpenBackupFile, Refill, RefillStep};
+use streamkeeper_node::backup::last_backup;
 use streamkeeper_platform::progress;
 use streamkeeper_platform::stdout::print;
 use streamkeeper_storage::disk::{bytes_under, repair_command, shell_path};
 use streamkeeper_storage::store::{DataDir, StoreError, exported_entries};
-use streamkeeper_node::backup::last_backup;
 
 use self::history::Histories;
 use super::OfflineError;

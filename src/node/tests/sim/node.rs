@@ -195,7 +195,7 @@ impl Loaded {
         let Parts { sequencer, committer, checkpointer, .. } = self.into_parts();
         let Sequencer { batcher, committer: to_committer, checkpoint_done: checkpointed, clock, .. } = sequencer;
         let disk_monitor = Arc::clone(&committer.space);
-        let (image, logs) = (committer.image.subscribe(), Arc::clone(&committer.logs.logs));
+        let (image, logs) = (committer.image.subscribe(), Arc::clone(&committer.logs.readers));
         Node {
             batcher,
             to_committer,

@@ -216,7 +216,8 @@ impl DataDir {
     /// Removes the files of a directory that was begun but not finished.
     pub fn discard(&self) {
         // `FORMAT` goes first, because it would make the remains a valid directory.
-        let others = [SideFile::RETENTION_HOLD, SideFile::KEPT_RETENTION, SideFile::INITIAL_OPTIONS, SideFile::LAST_BACKUP];
+        let others =
+            [SideFile::RETENTION_HOLD, SideFile::KEPT_RETENTION, SideFile::INITIAL_OPTIONS, SideFile::LAST_BACKUP];
         for file in std::iter::once(SideFile::FORMAT).chain(others) {
             let _ = streamkeeper_platform::fs::remove_file(&file.path(&self.path));
             let _ = streamkeeper_platform::fs::remove_file(&file.new_path(&self.path));

@@ -81,7 +81,9 @@ async fn unknown_topics_and_partitions_get_per_partition_errors() {
 
 #[tokio::test]
 async fn leader_epochs_are_checked_and_a_client_past_the_log_end_diverges() {
-    let (fixture, _) = fixture_with_orders(Setup::default());
+    let (mut fixture, _) = fixture_with_orders(Setup::default());
+    let epoch = LEADER_EPOCH_MIN;
+    fixture.begin_leader_epoch(epoch, &[]);
     let send = |current: i32, last: i32, offset: i64| {
         let mut request = by_name("orders", &[(0, offset)]);
         request.topics[0].partitions[0].current_leader_epoch = current;
@@ -89,14 +91,14 @@ async fn leader_epochs_are_checked_and_a_client_past_the_log_end_diverges() {
         fetch(&fixture, 12, request)
     };
     let error = |response: &FetchResponse| partitions_of(response)[0].error_code;
-    assert_eq!(error(&send(3, -1, 0).await), ErrorCode::UnknownLeaderEpoch.code());
-    assert_eq!(error(&send(0, 0, 4).await), 0);
-    let after_unknown_run = send(-1, 1, 3).await;
+    assert_eq!(error(&send(epoch + 3, -1, 0).await), ErrorCode::UnknownLeaderEpoch.code());
+    assert_eq!(error(&send(epoch, epoch, 4).await), 0);
+    let after_unknown_run = send(-1, epoch + 1, 3).await;
     assert_eq!(partitions_of(&after_unknown_run)[0].diverging_epoch.end_offset, 0);
-    let response = send(-1, 0, 5).await;
+    let response = send(-1, epoch, 5).await;
     let data = partitions_of(&response)[0];
     assert_eq!((data.error_code, data.high_watermark), (0, 4));
-    assert_eq!((data.diverging_epoch.epoch, data.diverging_epoch.end_offset), (0, 4));
+    assert_eq!((data.diverging_epoch.epoch, data.diverging_epoch.end_offset), (epoch, 4));
 }
 
 #[tokio::test]
