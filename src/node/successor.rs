@@ -13,7 +13,7 @@ use streamkeeper_runtime::lost_writes::DataOrigin;
 use streamkeeper_state::metadata;
 
 use crate::engine::note_first_new_producer;
-use crate::recovery::loader::Recovered;
+use crate::recovery::Recovered;
 use crate::{ClusterInput, Durability, Input, OpenError, Options};
 
 /// Keeps a journal entry far below its size limit.
@@ -59,7 +59,7 @@ pub(super) fn prepare_to_serve(
 
     recovered
         .step(Input::Metadata(metadata::Input::BeginLeaderEpoch { last_seen: previous_epoch, is_rollback: false }))?;
-    recovered.logs.logs.begin_leader_epoch(
+    recovered.logs.readers.begin_leader_epoch(
         recovered.engine.image().leader_epoch,
         recovered.engine.extension.partitions.hard.leader_epochs(),
     );

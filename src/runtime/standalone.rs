@@ -41,7 +41,8 @@ impl Standalone {
                 }
                 _ => {}
             }
-            let mut replayed = Replayed::<Self>::read(options, source, rng, Arc::new(NoBatches), &mut |_| {})?;
+            let mut replayed =
+                Replayed::<Self>::read(options, source, rng, Arc::new(NoBatches), &|_, _| Ok(()), &mut |_| {})?;
             if replayed.dirty.has_appends() {
                 return Err(has_records());
             }

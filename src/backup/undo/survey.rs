@@ -6,11 +6,11 @@ use streamkeeper_base::types::TimestampMs;
 use streamkeeper_base::types::printable::format_offsets;
 use streamkeeper_batch::schema::wire::{self, SchemaKey};
 use streamkeeper_client::records::Record;
-use streamkeeper_node::{BackupContents, StoredTopic};
 
 use super::batches::encode;
 use super::{Backup, Logs};
 use crate::console::ProgressBar;
+use crate::contents::{BackupContents, StoredTopic};
 use crate::{BackupError, CommittedRecords, Loss, Progress, rejected};
 
 #[derive(Default)]
