@@ -20,8 +20,11 @@
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "not a public API")]
 
 mod builder;
+mod codec;
 mod compression;
 mod effort;
+mod error;
+mod header;
 mod iter;
 mod lz4;
 mod meta;
@@ -46,7 +49,12 @@ mod header_tests;
 mod malformed_tests;
 
 pub use builder::{BatchBuilder, NewRecord};
+pub use codec::Compression;
 pub use effort::Effort;
+pub use error::BatchError;
+pub use header::{
+    Attributes, BatchHeader, TimestampType, assemble, set_base_offset, set_leader_epoch, set_max_timestamp,
+};
 pub use iter::{RecordIter, RecordShape, RecordShapes, records};
 pub use meta::{BatchMeta, add_to_sequence};
 pub use record::transaction_marker_key;
@@ -54,10 +62,6 @@ pub use record::{Headers, Record};
 pub use retain::retain;
 pub use split::split;
 pub use stream::{Chunk, RecordInfo, RecordStream};
-pub use streamkeeper_protocol::batch::{
-    Attributes, BatchError, BatchHeader, Compression, TimestampType, assemble, set_base_offset, set_leader_epoch,
-    set_max_timestamp,
-};
 pub use validate::{Invalid, RecordError, Rules, Validated, decompressed_bytes_max, validate};
 pub use validate::{validate_with_effort, validate_within};
 pub use varint::FieldKind;

@@ -4,8 +4,8 @@ use std::io::{self, BufReader, Read};
 
 use streamkeeper_base::types::TimestampMs;
 use streamkeeper_platform::budget::Budget;
-use streamkeeper_protocol::batch::seal;
 
+use super::header::seal;
 use super::stream::reserve;
 use super::varint::{ByteSource, Stream, read_varint, read_varlong, write_varlong};
 use super::{BatchError, BatchHeader, TimestampType};

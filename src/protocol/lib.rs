@@ -1,7 +1,7 @@
 //! The Kafka wire protocol. This is the only crate that depends directly on `kafka-wire`.
 //!
 //! [`apis`] is the table of supported APIs. [`messages`] has the version-independent message structs used by handlers
-//! and state machines. [`batch`] reads and writes record batches. This crate does no I/O.
+//! and state machines. This crate does no I/O.
 //!
 //! # Invariants
 //!
@@ -11,7 +11,6 @@
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "not a public API")]
 
 pub mod apis;
-pub mod batch;
 pub mod consumer;
 pub mod coordinator_key;
 mod error_messages;

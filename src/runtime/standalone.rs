@@ -11,7 +11,7 @@ use streamkeeper_base::stored::versions::Encoded;
 use streamkeeper_base::types::{Lsn, TopicPartition};
 use streamkeeper_state::stored::Record;
 use streamkeeper_state::{Env, ReplyTo, StateMachine};
-use streamkeeper_storage::journal::{Reference, ReferenceError, ReferencedBatches};
+use streamkeeper_storage::journal::{Item, Reference, ReferenceError, ReferencedBatches};
 
 use crate::engine::{Engine, Step};
 use crate::recovery::{Recovered, Replayed};
@@ -41,9 +41,13 @@ impl Standalone {
                 }
                 _ => {}
             }
+            let mut has_batches = false;
             let mut replayed =
-                Replayed::<Self>::read(options, source, rng, Arc::new(NoBatches), &|_, _| Ok(()), &mut |_| {})?;
-            if replayed.dirty.has_appends() {
+                Replayed::<Self>::read(options, source, rng, Arc::new(NoBatches), &|_, _| Ok(()), &mut |entry| {
+                    has_batches |=
+                        entry.items.iter().any(|item| matches!(item, Item::Append { .. } | Item::Reference(_)));
+                })?;
+            if has_batches {
                 return Err(has_records());
             }
             replayed.store.confirm()?;

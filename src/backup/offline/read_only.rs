@@ -24,7 +24,7 @@ use streamkeeper_node::recovery::{
     JournalSuffix, directory_status, journal_options, recovered_bounds, reject_orphaned_logs, replay_appends,
 };
 use streamkeeper_node::segment_settings::segment_settings;
-use streamkeeper_node::{Engine, OpenError, persist};
+use streamkeeper_node::{Cluster, Engine, OpenError, persist};
 use streamkeeper_platform::clock::Clock;
 use streamkeeper_runtime::Extension;
 use streamkeeper_runtime::checkpoint::dirty::DirtyState;
@@ -102,7 +102,7 @@ impl ReadOnlyDataDir {
         let (mut suffix, mut dirty) = (JournalSuffix::default(), DirtyState::default());
         let journal_scan = Journal::replay_read_only(&options, checkpoint, &mut |entry| {
             suffix.track(&entry);
-            dirty.track(&entry);
+            dirty.track::<Cluster>(&entry);
             Ok(())
         })?;
 

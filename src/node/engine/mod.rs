@@ -15,11 +15,12 @@ use streamkeeper_base::memory::{StateKind, StateShare};
 use streamkeeper_base::stored::Key;
 use streamkeeper_base::stored::versions::Encoded;
 use streamkeeper_base::types::{ErrorCode, Lsn, Offset, ShareMeters, ShareProgress, TimestampMs, TopicPartition};
+use streamkeeper_batch::BatchHeader;
 use streamkeeper_cluster::access::{self, AccessControl};
 use streamkeeper_cluster::partitions::{self, PartitionStates, TxnMarker};
 use streamkeeper_cluster::registry::SchemaRegistry;
 use streamkeeper_cluster::share_partitions::SharePartitions;
-use streamkeeper_runtime::checkpoint::dirty::DirtyState;
+use streamkeeper_runtime::checkpoint::dirty::{Appended, DirtyState};
 use streamkeeper_runtime::engine::{MachineState, catch_panic, decide};
 use streamkeeper_runtime::history::Requester;
 use streamkeeper_runtime::lost_writes::DataOrigin;
@@ -180,6 +181,11 @@ impl Extension for Cluster {
         std::mem::take(&mut self.updates)
     }
 
+    fn read_header(batch: &[u8]) -> Option<Appended> {
+        let header = BatchHeader::parse(batch).ok()?;
+        Some(Appended { end: header.next_offset(), bytes: header.total_len(), producer_id: header.producer_id })
+    }
+
     fn prepare_checkpoint(&self, dirty: &mut DirtyState) {
         let states = &self.partitions.hard;
         let ends = dirty.appended_partitions().filter_map(|partition| {
@@ -193,7 +199,7 @@ impl Extension for Cluster {
         });
         let lsn = dirty.last_lsn();
         let items = ends.chain(producers).map(|record| persist::item(lsn, &record)).collect();
-        dirty.track(&Entry { lsn, items });
+        dirty.track::<Self>(&Entry { lsn, items });
     }
 
     fn guard_against_lost_writes(recovered: &mut Recovered, origin: DataOrigin) -> Result<(), OpenError> {

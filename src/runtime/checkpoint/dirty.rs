@@ -6,14 +6,22 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 use streamkeeper_base::types::{Lsn, Offset, ProducerId, TopicPartition};
-use streamkeeper_protocol::batch::BatchHeader;
 use streamkeeper_storage::journal::{Entry, Item};
 use streamkeeper_storage::store::{Change, KvStore, StoreError, Visit};
 
 use super::bare_values::BareValues;
 use super::prefixes::{key_cost, remove_prefixed};
+use crate::Extension;
 
 type PartitionProducer = (TopicPartition, ProducerId);
+
+/// What the header of an appended batch says.
+#[derive(Clone, Copy, Debug)]
+pub struct Appended {
+    pub end: Offset,
+    pub bytes: usize,
+    pub producer_id: ProducerId,
+}
 
 /// The changes that the next checkpoint must write to the KV store.
 #[derive(Debug, Default)]
@@ -41,7 +49,7 @@ fn estimated_bytes(key: &[u8], value: Option<&[u8]>) -> usize {
 
 impl DirtyState {
     /// Records the changes in a journal entry.
-    pub fn track(&mut self, entry: &Entry) {
+    pub fn track<X: Extension>(&mut self, entry: &Entry) {
         self.last_lsn = entry.lsn;
         for item in &entry.items {
             match item {
@@ -49,8 +57,8 @@ impl DirtyState {
                 Item::MultiPut(put) => self.bare_values.set(entry.lsn, put),
                 Item::Delete { key } => self.set(key, None),
                 Item::DeletePrefix { prefix } => self.delete_prefix(prefix),
-                Item::Append { partition, batch, .. } => self.append(*partition, batch),
-                Item::Reference(reference) => self.append(reference.partition, &reference.header),
+                Item::Append { partition, batch, .. } => self.append(*partition, X::read_header(batch)),
+                Item::Reference(reference) => self.append(reference.partition, X::read_header(&reference.header)),
             }
         }
     }
@@ -80,20 +88,18 @@ impl DirtyState {
         self.deleted_prefixes.insert(prefix.clone());
     }
 
-    /// Records an append. `batch` needs to contain only the header.
-    fn append(&mut self, partition: TopicPartition, batch: &[u8]) {
+    fn append(&mut self, partition: TopicPartition, batch: Option<Appended>) {
         // An invalid header means that the journal is corrupt. Recovery reports that later, when it replays the batch.
-        let Ok(header) = BatchHeader::parse(batch) else { return };
-        let end = header.next_offset();
-        self.appended_bytes += header.total_len() as u64;
+        let Some(Appended { end, bytes, producer_id }) = batch else { return };
+        self.appended_bytes += bytes as u64;
         let is_new_partition = self.log_ends.insert(partition, end).is_none();
         if is_new_partition {
             self.bytes += KEY_OVERHEAD_BYTES;
         }
 
-        let has_producer = header.producer_id.0 >= 0;
+        let has_producer = producer_id.0 >= 0;
         if has_producer {
-            let is_new_producer = self.producers.insert((partition, header.producer_id));
+            let is_new_producer = self.producers.insert((partition, producer_id));
             if is_new_producer {
                 self.bytes += KEY_OVERHEAD_BYTES;
             }
@@ -217,7 +223,7 @@ mod tests {
     fn tracked(entries: Vec<Vec<Item>>) -> DirtyState {
         let mut dirty = DirtyState::default();
         for (lsn, items) in (1..).map(Lsn).zip(entries) {
-            dirty.track(&Entry { lsn, items });
+            dirty.track::<crate::standalone::Standalone>(&Entry { lsn, items });
         }
         dirty
     }
@@ -281,9 +287,9 @@ mod tests {
                 let records: Vec<_> = (0..=rng.below(6)).map(|_| any_record(&mut rng)).collect();
                 let puts = Entry { lsn, items: records.iter().map(|record| item(lsn, record)).collect() };
                 let multi_puts = Entry { lsn, items: coordinator_items(lsn, &records).collect() };
-                single.track(&puts);
+                single.track::<crate::standalone::Standalone>(&puts);
                 // The journal of an earlier format has only puts.
-                mixed.track(if rng.below(4) == 0 { &puts } else { &multi_puts });
+                mixed.track::<crate::standalone::Standalone>(if rng.below(4) == 0 { &puts } else { &multi_puts });
             }
             assert!(mixed.bytes() >= single.bytes(), "seed {seed}: the estimate covers the completed values");
             assert_eq!(mixed.into_changes(), single.into_changes(), "seed {seed}");

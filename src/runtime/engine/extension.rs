@@ -14,7 +14,7 @@ use streamkeeper_storage::journal::Item;
 
 use super::{Engine, Step};
 use crate::OpenError;
-use crate::checkpoint::dirty::DirtyState;
+use crate::checkpoint::dirty::{Appended, DirtyState};
 use crate::commit::logs::{Logs, Update};
 use crate::events::Requester;
 use crate::lost_writes::DataOrigin;
@@ -81,6 +81,11 @@ pub trait Extension: Debug + Default + Send + 'static {
     /// Takes what readers must see once the changes so far are durable.
     fn take_updates(&mut self) -> Vec<Update<Self>> {
         Vec::new()
+    }
+
+    /// Reads a batch in the journal, of which `batch` may be only the header.
+    fn read_header(batch: &[u8]) -> Option<Appended> {
+        None
     }
 
     /// Adds the state that the journal has only as record batches.

@@ -118,7 +118,7 @@ impl<X: Extension> Replayed<X> {
 
         let mut dirty = DirtyState::default();
         let (journal, scan) = Journal::open(&journal_options, checkpoint_lsn, &mut |entry| {
-            dirty.track(&entry);
+            dirty.track::<X>(&entry);
             visit(&entry);
             Ok(())
         })?;
@@ -200,7 +200,7 @@ impl<X: Extension> Recovered<X> {
         let failed = |failure: Failure| OpenError::other(failure.to_string());
         self.logs.append_at_startup(&entries, self.engine.image()).map_err(failed)?;
         for entry in &entries {
-            self.dirty.track(entry);
+            self.dirty.track::<X>(entry);
         }
         self.journal.write(&entries)?;
         for update in self.engine.extension.take_updates() {

@@ -454,7 +454,7 @@ impl<X: Extension> Batcher<X> {
 
         for entry in step.entry.into_iter().chain(step.excess) {
             if self.has_store {
-                self.dirty.track(&entry);
+                self.dirty.track::<X>(&entry);
                 self.dirty_since.get_or_insert(self.engine.now());
             }
             self.batch_bytes += entry.payload_bytes();

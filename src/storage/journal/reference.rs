@@ -9,9 +9,11 @@
 use std::error::Error;
 
 use streamkeeper_base::types::{Lsn, Offset, TopicPartition};
-use streamkeeper_protocol::batch::BatchHeader;
 
 use super::{Entry, Item};
+
+/// The size of a record batch's header.
+const HEADER_BYTES: usize = 61;
 
 /// The location and the header of a record batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,7 +24,7 @@ pub struct Reference {
     /// The batch's position in the segment file.
     pub position: u32,
     /// The batch's header, which has its offsets, length, checksum and producer.
-    pub header: [u8; BatchHeader::LEN],
+    pub header: [u8; HEADER_BYTES],
     /// Whether the log was durable up to the end of the batch before the reference was written.
     pub is_synced: bool,
 }

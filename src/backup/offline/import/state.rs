@@ -9,7 +9,7 @@ use streamkeeper_base::types::{ClusterId, Lsn, Offset, Rng, TopicId, TopicName, 
 use streamkeeper_cluster::partitions::{LogEndOffsetValue, LogStartOffsetValue, Record};
 use streamkeeper_log::SegmentSettings;
 use streamkeeper_node::segment_settings::segment_settings;
-use streamkeeper_node::{Engine, Input, Reply, Unavailable, persist};
+use streamkeeper_node::{Cluster, Engine, Input, Reply, Unavailable, persist};
 use streamkeeper_platform::clock::Clock;
 use streamkeeper_protocol::Response;
 use streamkeeper_runtime::checkpoint::dirty::DirtyState;
@@ -51,7 +51,7 @@ impl NewState {
             // The log is for the changes of a running broker.
             let step = with_default(NoSubscriber::new(), || self.engine.step(input, Some(CALLER)));
             for entry in step.entry.iter().chain(&step.excess) {
-                self.changes.track(entry);
+                self.changes.track::<Cluster>(entry);
             }
             inputs.extend(step.next.into_iter().chain(step.later));
             outcome = outcome.or(step.replies.into_iter().next().map(|reply| reply.outcome));
@@ -84,7 +84,7 @@ impl NewState {
             ]
         });
         let items = records.map(|record| persist::partition_item(lsn, record)).collect();
-        self.changes.track(&Entry { lsn, items });
+        self.changes.track::<Cluster>(&Entry { lsn, items });
 
         let mut store = StoreBuilder::begin(dir)?;
         for change in self.changes.into_changes() {

@@ -1,4 +1,4 @@
-//! Produce tests. Each test acts as the runtime. Batch validation itself is tested in `protocol::batch`.
+//! Produce tests. Each test acts as the runtime. Batch validation itself is tested in `streamkeeper_batch`.
 
 use bytes::Bytes;
 use streamkeeper_base::types::{Offset, TimestampMs};

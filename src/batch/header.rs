@@ -266,7 +266,7 @@ pub fn assemble(header: &BatchHeader, payload: &[u8]) -> Result<BytesMut, BatchE
 
 /// Writes the header, with length and CRC, over the placeholder at the start of `batch`.
 #[doc(hidden)]
-pub fn seal(header: &BatchHeader, batch: &mut [u8]) -> Result<(), BatchError> {
+pub(crate) fn seal(header: &BatchHeader, batch: &mut [u8]) -> Result<(), BatchError> {
     let batch_length = i32::try_from(batch.len().saturating_sub(LOG_OVERHEAD))
         .map_err(|_| BatchError::Unrepresentable("more than 2 GiB"))?;
     let mut placeholder = batch.get_mut(..BatchHeader::LEN).ok_or(BatchError::Truncated)?;
