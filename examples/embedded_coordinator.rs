@@ -1,7 +1,8 @@
 //! Embeds the group coordinator, without a network. A member joins a streams group and commits an offset. The
 //! coordinator is then opened again, and replays the group, its topology and the offset from its store.
 //!
-//! Run it with `cargo run --example embedded_coordinator`. Your program needs only the crate `streamkeeper-coordinator`.
+//! Run it with `cargo run --example embedded_coordinator`. It uses the crates `streamkeeper-coordinator`, `tokio` and
+//! `tempfile`.
 
 use std::error::Error;
 

@@ -1,7 +1,7 @@
 //! Three workers of one process share 600 jobs in six partitions. One worker dies, and the others take over its
 //! partitions. The whole process then dies too, and the next one goes on from the committed offsets.
 //!
-//! Run it with `cargo run --example work_queue`. Your program needs only the crate `streamkeeper-coordinator`.
+//! Run it with `cargo run --example work_queue`. It uses the crates `streamkeeper-coordinator`, `tokio` and `tempfile`.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -41,14 +41,14 @@ async fn run() -> Result<(i64, i64), Box<dyn Error>> {
         return Err(format!("the first process failed: {output:?}").into());
     }
 
-    let (coordinator, done) = serve(dir.path(), &[None; 3], JOBS_PER_PARTITION).await?;
+    let (coordinator, counts) = serve(dir.path(), &[None; 3], JOBS_PER_PARTITION).await?;
     coordinator.close().await?;
-    Ok((i64::from(PARTITIONS) * JOBS_PER_PARTITION - done, done))
+    Ok(counts)
 }
 
 /// Runs workers until every partition has reached the offset `end`. Each worker may have a number of jobs
-/// after which it dies. Returns the number of jobs that they have done.
-async fn serve(dir: &Path, workers: &[Option<i64>], end: i64) -> Result<(Coordinator, i64), Box<dyn Error>> {
+/// after which it dies. Returns the number of jobs that were done before, and the number that they have done.
+async fn serve(dir: &Path, workers: &[Option<i64>], end: i64) -> Result<(Coordinator, (i64, i64)), Box<dyn Error>> {
     let coordinator = Coordinator::open(dir, Config::default()).await?;
     coordinator.ensure_topic("jobs", PARTITIONS).await?;
 
@@ -63,27 +63,34 @@ async fn serve(dir: &Path, workers: &[Option<i64>], end: i64) -> Result<(Coordin
         });
     }
 
-    let (mut done, mut finished) = (0, 0);
-    while finished < PARTITIONS {
-        let offset = reports.recv().await.ok_or("all workers have ended")??;
-        done += 1;
-        finished += i32::from(offset == end);
+    let mut offsets = BTreeMap::new();
+    let (mut before, mut done) = (0, 0);
+    while (0..PARTITIONS).any(|partition| offsets.get(&partition).is_none_or(|offset| *offset < end)) {
+        let (partition, offset) = reports.recv().await.ok_or("all workers have ended")??;
+        match offsets.insert(partition, offset) {
+            None => before += offset,
+            Some(previous) => done += offset - previous,
+        }
     }
-    Ok((coordinator, done))
+    Ok((coordinator, (before, done)))
 }
 
-/// Does the jobs of the member's tasks, and reports the offset after each one.
+/// Does the jobs of the member's tasks, and reports each task's partition and offset at the start and after each job.
 async fn work(
     mut member: Member,
     mut jobs_left: i64,
     end: i64,
-    progress: &mpsc::Sender<Result<i64, MemberError>>,
+    progress: &mpsc::Sender<Result<(i32, i64), MemberError>>,
 ) -> Result<(), MemberError> {
     let mut offsets: BTreeMap<Task, i64> = BTreeMap::new();
     while jobs_left > 0 {
         for change in member.poll().await? {
             match change {
-                Change::Assigned(task, committed) => drop(offsets.insert(task, committed.unwrap_or(0))),
+                Change::Assigned(task, committed) => {
+                    let offset = committed.unwrap_or(0);
+                    let _ = progress.send(Ok((task.partition, offset))).await;
+                    offsets.insert(task, offset);
+                }
                 // Every job is committed at once, so nothing is left to commit here.
                 Change::Revoked(task) | Change::Lost(task) => {
                     offsets.remove(&task);
@@ -105,7 +112,7 @@ async fn work(
         }
         *offset += 1;
         jobs_left -= 1;
-        let _ = progress.send(Ok(*offset)).await;
+        let _ = progress.send(Ok((task.partition, *offset))).await;
     }
     // The member is dropped without leaving its group.
     Ok(())

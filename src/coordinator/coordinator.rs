@@ -104,7 +104,7 @@ impl CoordinatorBuilder {
 
     /// Supplies the range of offsets that a partition of one of the host's topics holds.
     ///
-    /// Streams groups need it to accept a changed topology, and to place tasks with state. Without it, every topic counts as
+    /// Streams groups use it to judge a changed topology, and to place tasks with state. Without it, every topic counts as
     /// holding records. All requests wait while it runs, so it must not block.
     pub fn offsets(self, offsets: impl Fn(&str, i32) -> Range<i64> + Send + Sync + 'static) -> Self {
         Self { offsets: Some(Arc::new(offsets)), ..self }
@@ -179,11 +179,13 @@ impl Coordinator {
         Caller::connect(Arc::clone(&self.caller.shared), client_id, client_host)
     }
 
-    /// Creates a topic, or adds partitions until it has this many. Its groups then rebalance.
+    /// Creates a topic, or adds partitions until it has at least this many. Its groups then rebalance.
     ///
     /// # Errors
-    /// [`CoordinatorError::Rejected`] if the name is invalid, or the topic has more partitions.
+    /// [`CoordinatorError::Rejected`] if the name is invalid, or the number is not positive.
     pub async fn ensure_topic(&self, name: &str, partitions: i32) -> Result<(), CoordinatorError> {
+        // In a request, -1 selects the default.
+        let partitions = partitions.max(0);
         let topic = message!(CreatableTopic { name: name.into(), num_partitions: partitions, replication_factor: 1 });
         for created in self.create_topics(message!(CreateTopicsRequest { topics: vec![topic] })).await?.topics {
             if created.error_code != ErrorCode::TopicAlreadyExists.code() {
@@ -192,9 +194,9 @@ impl Coordinator {
         }
 
         let topic = message!(CreatePartitionsTopic { name: name.into(), count: partitions, assignments: None });
-        let has_them = || self.runtime.handle().image().topic(name).is_some_and(|it| it.partition_count == partitions);
+        let count = || self.runtime.handle().image().topic(name).map_or(0, |topic| topic.partition_count);
         let grown = self.create_partitions(message!(CreatePartitionsRequest { topics: vec![topic] })).await?;
-        let mut results = grown.results.into_iter().filter(|_| !has_them());
+        let mut results = grown.results.into_iter().filter(|_| !(1..=count()).contains(&partitions));
         results.try_for_each(|result| CoordinatorError::check(result.error_code, result.error_message))
     }
 
@@ -247,7 +249,7 @@ impl Coordinator {
         self.metrics.collector()
     }
 
-    /// Writes a final checkpoint and shuts down the coordinator.
+    /// Writes a final checkpoint and shuts down the coordinator. Its directory can then be opened again at once.
     ///
     /// # Errors
     /// Returns [`ServerFailed`] if a write has failed.

@@ -8,7 +8,9 @@ use streamkeeper_protocol::member_epoch::{JOIN_EPOCH, LEAVE_EPOCH};
 use streamkeeper_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use streamkeeper_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use streamkeeper_protocol::messages::streams_group_heartbeat_request::{Subtopology, TaskIds, Topology};
-use streamkeeper_protocol::messages::{OffsetCommitRequest, OffsetFetchRequest, StreamsGroupHeartbeatRequest};
+use streamkeeper_protocol::messages::{
+    OffsetCommitRequest, OffsetFetchRequest, StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest,
+};
 use streamkeeper_protocol::{StrBytes, message};
 
 use crate::{Caller, CoordinatorError};
@@ -46,9 +48,22 @@ pub enum MemberError {
     /// A topic does not exist.
     #[error("topic {0} does not exist; create it with Coordinator::ensure_topic")]
     UnknownTopic(String),
+    /// A member must name at least one topic.
+    #[error("a member needs at least one topic")]
+    NoTopics,
+    /// The group shares other topics, which the error lists.
+    #[error(
+        "the group has the topics {}; name the same ones, or set group.streams.topology.updates=when-empty and stop \
+         the group's members first",
+        .0.join(", ")
+    )]
+    OtherTopics(Vec<String>),
     /// Another member in this process has the same group and client id.
     #[error("{0} is already a member of this group; give each member its own client id")]
     DuplicateMember(String),
+    /// Offsets start at 0.
+    #[error("offset {0} is negative")]
+    NegativeOffset(i64),
     /// The member does not have the task, or has lost it. The next [`Member::poll`] reports a loss.
     #[error("the member does not have partition {} of topic {}", .0.partition, .0.topic)]
     NotOwner(Task),
@@ -81,6 +96,9 @@ impl Caller {
     /// # Errors
     /// Fails if a topic does not exist, the client id is taken, or the group rejects the member.
     pub async fn join(self, group: &str, topics: &[&str]) -> Result<Member, MemberError> {
+        if topics.is_empty() {
+            return Err(MemberError::NoTopics);
+        }
         let image = self.shared.handle.image();
         if let Some(unknown) = topics.iter().find(|topic| image.topic(topic).is_none()) {
             return Err(MemberError::UnknownTopic((*unknown).to_owned()));
@@ -98,8 +116,11 @@ impl Caller {
             owned: BTreeMap::new(),
             changes: Vec::new(),
         };
-        member.heartbeat().await?;
-        Ok(member)
+        let Err(error) = member.heartbeat().await else { return Ok(member) };
+        Err(match member.topics_of_group().await? {
+            Some(topics) if topics != member.topics => MemberError::OtherTopics(topics),
+            _ => error.into(),
+        })
     }
 }
 
@@ -136,6 +157,9 @@ impl Member {
     /// # Errors
     /// [`MemberError::NotOwner`] if the member does not have the task, in which case nothing is stored.
     pub async fn commit(&mut self, task: &Task, offset: i64) -> Result<(), MemberError> {
+        if offset < 0 {
+            return Err(MemberError::NegativeOffset(offset));
+        }
         if !self.owned.contains_key(task) {
             return Err(MemberError::NotOwner(task.clone()));
         }
@@ -167,7 +191,7 @@ impl Member {
         }
     }
 
-    /// Leaves the group, whose other members get this one's tasks at once.
+    /// Leaves the group, whose other members get this one's tasks with their next heartbeats.
     ///
     /// # Errors
     /// Fails if the coordinator does not respond.
@@ -211,6 +235,17 @@ impl Member {
             }
         }
         Ok(())
+    }
+
+    /// The source topics of the group's topology, if it has one.
+    async fn topics_of_group(&self) -> Result<Option<Vec<String>>, CoordinatorError> {
+        let request = message!(StreamsGroupDescribeRequest { group_ids: vec![self.group.as_str().into()] });
+        let group = self.caller.streams_group_describe(request).await?.groups.pop();
+        let subtopologies = group.and_then(|group| group.topology?.subtopologies);
+        Ok(subtopologies.map(|all| {
+            let topics = all.iter().flat_map(|it| &it.source_topics).map(ToString::to_string);
+            BTreeSet::from_iter(topics).into_iter().collect()
+        }))
     }
 
     fn request(&self, epoch: i32) -> StreamsGroupHeartbeatRequest {

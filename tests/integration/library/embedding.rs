@@ -142,9 +142,21 @@ async fn mistakes_are_named() {
     let misspelled = host.coordinator.connect("c", "").join("workers", &["job"]).await;
     assert!(matches!(misspelled, Err(MemberError::UnknownTopic(topic)) if topic == "job"));
 
-    host.coordinator.ensure_topic("jobs", 2).await.expect("the topic has that many");
-    let shrunk = host.coordinator.ensure_topic("jobs", 1).await;
-    assert!(matches!(shrunk, Err(CoordinatorError::Rejected { code: ErrorCode::InvalidPartitions, .. })), "{shrunk:?}");
+    assert!(matches!(host.coordinator.connect("c", "").join("workers", &[]).await, Err(MemberError::NoTopics)));
+    host.coordinator.ensure_topic("more", 1).await.expect("the topic is created");
+    let changed = host.coordinator.connect("c", "").join("workers", &["jobs", "more"]).await;
+    assert!(matches!(changed, Err(MemberError::OtherTopics(topics)) if topics == ["jobs"]));
+    let committed = host.join("c").await.expect("a member").commit(&task(0), -5).await;
+    assert!(matches!(committed, Err(MemberError::NegativeOffset(-5))));
+
+    for count in [2, 1] {
+        host.coordinator.ensure_topic("jobs", count).await.expect("the topic has that many");
+    }
+    assert!(host.coordinator.topics().iter().any(|topic| topic.name == "jobs" && topic.partitions == 2));
+    for (name, count) in [("jobs", 0), ("new", -1)] {
+        let result = host.coordinator.ensure_topic(name, count).await;
+        assert!(matches!(result, Err(CoordinatorError::Rejected { code: ErrorCode::InvalidPartitions, .. })));
+    }
     let fetched = host.coordinator.handle(FetchRequest::default().into(), 12).await.expect("a response");
     assert!(matches!(fetched, Response::Fetch(it) if it.error_code == ErrorCode::UnsupportedVersion.code()));
 }

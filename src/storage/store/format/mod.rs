@@ -371,6 +371,8 @@ fn lock(path: &Path) -> Result<FileLock, StoreError> {
             let mut text = String::new();
             let _ = lock.take(20).read_to_string(&mut text);
             let holder = match text.trim().parse::<u32>() {
+                // A process in another container can have the same id.
+                Ok(pid) if pid == std::process::id() => format!(" (pid {pid}), or by this one until it closes it"),
                 Ok(pid) => format!(" (pid {pid})"),
                 Err(_) => String::new(),
             };
