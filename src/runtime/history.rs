@@ -211,7 +211,8 @@ impl History {
                 file => io::copy(&mut file?, &mut bytes)?,
             };
             let text = String::from_utf8_lossy(&bytes);
-            let lines = text.lines().rev().filter(|line| line.contains(&name_start) || line.contains("\"server st"));
+            let lines =
+                text.lines().rev().filter(|line| [&name_start, STARTED, STOPPED].iter().any(|it| line.contains(it)));
             // A power loss or a full disk can leave part of a line.
             let parsed = lines.filter_map(|line| serde_json::from_str::<Event>(line).ok());
             let recent = parsed.take_while(|event| query.since.is_none_or(|since| event.at_ms >= since));

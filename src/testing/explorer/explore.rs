@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::acceptance::Acceptance;
 use super::error::ChaosError;
-use super::finding::{Failure, Finding, Standing};
+use super::finding::{Failure, Finding, Status};
 use super::run::{Exit, Limit, Process, Runner, SuiteRun, TestLog};
 use super::scope::Scope;
 use super::search::{Attempt, Search, Verdict};
@@ -207,7 +207,7 @@ impl Explorer {
         self.search_runs += 1;
         // A broken test waits while the others get their likeliest faults, if runs can leave it out.
         let defers_broken = self.selecting == Selecting::On && self.tests.values().any(Search::is_promising);
-        let due = self.tests.iter_mut().filter(|(_, search)| !defers_broken || !search.has(Standing::Confirmed));
+        let due = self.tests.iter_mut().filter(|(_, search)| !defers_broken || !search.has(Status::Confirmed));
         Some(due.filter_map(|(name, search)| Some((name.clone(), search.next_attempt()?))).collect_map())
     }
 
@@ -308,14 +308,10 @@ impl Explorer {
         }
     }
 
-    /// The standing of a failure, if it is not known as a bug that the user must fix.
-    pub(super) fn excuse(&self, failure: &Failure) -> Option<Standing> {
+    /// The status of a failure, if it is not known as a bug that the user must fix.
+    pub(super) fn excuse(&self, failure: &Failure) -> Option<Status> {
         let is_accepted = self.options.acceptance.accepts(&failure.cause);
-        if is_accepted && failure.excuse != Some(Standing::Uncommitted) {
-            Some(Standing::Accepted)
-        } else {
-            failure.excuse
-        }
+        if is_accepted && failure.excuse != Some(Status::Uncommitted) { Some(Status::Accepted) } else { failure.excuse }
     }
 
     /// A test's search. A test that the recording lacks has no faults to try.

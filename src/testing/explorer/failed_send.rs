@@ -10,11 +10,11 @@ use streamkeeper_testkit::faults::chaos::exploration::{ConsequenceKind, GroupTal
 use streamkeeper_testkit::faults::chaos::plan::PlannedFault;
 use streamkeeper_testkit::faults::chaos::table::ChaosFault;
 
-use super::finding::{Standing, stable_name};
+use super::finding::{Status, stable_name};
 use super::run::TestLog;
 
 /// Returns `None` if the failure counts as after any other fault.
-pub(super) fn excuse(log: &TestLog, recorded: &TestLog) -> Option<Standing> {
+pub(super) fn excuse(log: &TestLog, recorded: &TestLog) -> Option<Status> {
     let planned = log.injected.as_ref()?.fault;
     let lost = log.consequences.iter().filter(|consequence| consequence.kind == ConsequenceKind::Lost);
     let outputs: Vec<&String> = lost.map(|consequence| &consequence.topic).collect();
@@ -24,13 +24,13 @@ pub(super) fn excuse(log: &TestLog, recorded: &TestLog) -> Option<Standing> {
     }
     if exceeds(log, recorded) {
         // The further records may be dead letters.
-        return Some(Standing::Undecided);
+        return Some(Status::Undecided);
     }
     let is_restarted = recorded.faults().any(|it| *it == PlannedFault { fault: ChaosFault::KillApp, ..planned });
     if is_restarted || (!outputs.is_empty() && has_committed_original(log)) {
         return None;
     }
-    Some(if has_left_input(log, recorded, &outputs) { Standing::Uncommitted } else { Standing::Undecided })
+    Some(if has_left_input(log, recorded, &outputs) { Status::Uncommitted } else { Status::Undecided })
 }
 
 /// Whether a group was working on the original of a lost record, and has then committed it. No other reader may have left
@@ -142,7 +142,7 @@ mod tests {
 
     #[test]
     fn a_failed_send_is_a_bug_if_its_input_was_committed() {
-        let (bug, correct, unknown) = (None, Some(Standing::Uncommitted), Some(Standing::Undecided));
+        let (bug, correct, unknown) = (None, Some(Status::Uncommitted), Some(Status::Undecided));
         for (recorded, failed, expected) in [
             ("in=3 app:3, bills=3", "in=3 app:3 after, bills=2", bug),
             ("in=3 app:3, bills=3", "in=2 app:2 after, bills=1", bug),

@@ -27,7 +27,7 @@ pub(super) struct Failure {
     pub(super) injected: Option<Injected>,
     pub(super) cause: Cause,
     /// Set if a failed send explains the failure, and the broker has seen no bug.
-    pub(super) excuse: Option<Standing>,
+    pub(super) excuse: Option<Status>,
     /// The broker's account of the faults and their consequences.
     pub(super) observed: String,
     /// The failed test's error, or else the lines of the output that concern it.
@@ -51,7 +51,7 @@ pub(super) struct Cause {
 #[derive(Clone, Debug)]
 pub(super) struct Finding {
     pub(super) failure: Failure,
-    pub(super) standing: Standing,
+    pub(super) status: Status,
     /// The further failures.
     pub(super) others: Vec<(PlannedFault, Cause)>,
     pub(super) replays: u32,
@@ -62,7 +62,7 @@ pub(super) struct Finding {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Standing {
+pub(super) enum Status {
     Accepted,
     /// A send failed for good, and the application has left its input uncommitted. Nothing restarts a client inside the
     /// test, so that is all that correct code can do.
@@ -85,7 +85,7 @@ impl Failure {
 
         let excuse = failed_send::excuse(log, recorded);
         let mut symptoms = symptoms(log, recorded);
-        if excuse == Some(Standing::Undecided) {
+        if excuse == Some(Status::Undecided) {
             let qualify = |it: String| if it.starts_with("lost:") { format!("{MAYBE}{it}") } else { it };
             symptoms = symptoms.into_iter().map(qualify).collect();
         }
@@ -118,14 +118,7 @@ impl Failure {
 
 impl Finding {
     pub(super) const fn new(failure: Failure) -> Self {
-        Self {
-            standing: Standing::Unconfirmed,
-            others: Vec::new(),
-            replays: 0,
-            failed_replays: 0,
-            controls: 0,
-            failure,
-        }
+        Self { status: Status::Unconfirmed, others: Vec::new(), replays: 0, failed_replays: 0, controls: 0, failure }
     }
 
     /// The fault and the cause of each failure.
@@ -138,13 +131,13 @@ impl Finding {
     pub(super) fn is_like(&self, other: &Self) -> bool {
         let (one, another) = (&self.failure.cause, &other.failure.cause);
         let is_same_place = one.failed_test == another.failed_test && one.check == another.check;
-        let is_same_class = self.standing == other.standing || (self.is_problem() && other.is_problem());
+        let is_same_class = self.status == other.status || (self.is_problem() && other.is_problem());
         is_same_place && is_same_class && (one.check.is_some() || one.symptoms == another.symptoms)
     }
 
     /// Whether the failure is a bug if its fault has caused it.
     pub(super) const fn is_problem(&self) -> bool {
-        matches!(self.standing, Standing::Unconfirmed | Standing::Confirmed)
+        matches!(self.status, Status::Unconfirmed | Status::Confirmed)
     }
 }
 

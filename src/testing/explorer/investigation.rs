@@ -4,7 +4,7 @@ use streamkeeper_testkit::faults::chaos::exploration::TestOutcome;
 
 use super::error::ChaosError;
 use super::explore::Attempts;
-use super::finding::{Failure, Finding, Standing};
+use super::finding::{Failure, Finding, Status};
 use super::run::{Process, Runner, SuiteRun};
 use super::search::Attempt;
 use super::selection::Selection;
@@ -54,9 +54,9 @@ impl<R: Runner> Worker<'_, R> {
             let failure = self.explorer.borrow().failure(run, test, failed_test);
             let is_same = |other: &Failure| other.fault() == failure.fault() && other.cause == failure.cause;
             let is_replay = !run.is_repeated && failure.injected.is_some() && earlier.iter().any(is_same);
-            let standing = self.investigate(failure, is_replay, &run.selection).await?;
-            has_finding |= standing.is_some();
-            if standing == Some(Standing::Confirmed) {
+            let status = self.investigate(failure, is_replay, &run.selection).await?;
+            has_finding |= status.is_some();
+            if status == Some(Status::Confirmed) {
                 break;
             }
         }
@@ -70,10 +70,10 @@ impl<R: Runner> Worker<'_, R> {
         failure: Failure,
         is_replay: bool,
         selection: &Selection,
-    ) -> Result<Option<Standing>, ChaosError> {
+    ) -> Result<Option<Status>, ChaosError> {
         self.suspect = Some(Finding::new(failure.clone()));
-        let mut standing = if let Some(standing) = self.known_standing() {
-            standing
+        let mut status = if let Some(status) = self.known_status() {
+            status
         } else {
             let suspect = self.suspect_mut();
             (suspect.replays, suspect.failed_replays) = (is_replay.into(), is_replay.into());
@@ -82,26 +82,26 @@ impl<R: Runner> Worker<'_, R> {
         if self.suspect().replays > 0 && *selection != Selection::All && self.explorer.borrow().has_dependent_test() {
             // The replays may have failed because they lacked a test.
             self.suspect = Some(Finding::new(failure));
-            standing = self.confirm(&Selection::All).await?;
+            status = self.confirm(&Selection::All).await?;
         }
 
         let is_stable = self.is_stable();
         let finding = self.suspect.take().expect("it was set above");
-        self.explorer.borrow_mut().add(Finding { standing, ..finding });
-        Ok(is_stable.then_some(standing))
+        self.explorer.borrow_mut().add(Finding { status, ..finding });
+        Ok(is_stable.then_some(status))
     }
 
-    /// The suspect's standing, if it needs no confirmation.
-    fn known_standing(&self) -> Option<Standing> {
+    /// The suspect's status, if it needs no confirmation.
+    fn known_status(&self) -> Option<Status> {
         let (explorer, suspect) = (self.explorer.borrow(), self.suspect());
         explorer.excuse(&suspect.failure).or_else(|| {
             let known =
                 explorer.tests.get(&suspect.failure.test)?.findings.iter().find(|known| known.is_like(suspect))?;
-            (known.standing == Standing::Confirmed).then_some(Standing::Confirmed)
+            (known.status == Status::Confirmed).then_some(Status::Confirmed)
         })
     }
 
-    async fn confirm(&mut self, selection: &Selection) -> Result<Standing, ChaosError> {
+    async fn confirm(&mut self, selection: &Selection) -> Result<Status, ChaosError> {
         let is_decided = |finding: &Finding| finding.failed_replays == CONFIRMATIONS || finding.replays == REPLAYS_MAX;
         while self.suspect().failure.injected.is_some() && !is_decided(self.suspect()) && self.is_stable() {
             let failure = self.replay(selection).await?;
@@ -130,7 +130,7 @@ impl<R: Runner> Worker<'_, R> {
             self.control(&failed_test, selection).await?;
             self.suspect_mut().controls = self.control_count(&failed_test);
         }
-        Ok(if is_confirmed { Standing::Confirmed } else { Standing::Unconfirmed })
+        Ok(if is_confirmed { Status::Confirmed } else { Status::Unconfirmed })
     }
 
     /// Runs the tests without faults, to see whether `test` is flaky.

@@ -56,7 +56,7 @@ impl Scope {
     pub(super) fn order<'a>(&self, recorded: impl Iterator<Item = &'a PlannedFault>) -> Vec<PlannedFault> {
         let mut faults: Vec<PlannedFault> = recorded.filter_map(|planned| self.admit(*planned)).collect();
         faults.sort_by_cached_key(|planned| {
-            (planned.fault.promise(planned.api), planned.request, planned.fault.position(), planned.to_string())
+            (planned.fault.likelihood(planned.api), planned.request, planned.fault.position(), planned.to_string())
         });
         // A test with several brokers has recorded some faults more than once.
         faults.dedup();

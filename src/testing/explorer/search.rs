@@ -5,9 +5,9 @@ use std::collections::{BTreeSet, VecDeque};
 use streamkeeper_protocol::ApiKey;
 use streamkeeper_testkit::faults::chaos::exploration::is_sent_while_idle;
 use streamkeeper_testkit::faults::chaos::plan::PlannedFault;
-use streamkeeper_testkit::faults::chaos::table::{Promise, writes_records};
+use streamkeeper_testkit::faults::chaos::table::{Likelihood, writes_records};
 
-use super::finding::{Failure, Finding, Standing};
+use super::finding::{Failure, Finding, Status};
 use super::run::{SuiteRun, TestLog, is_write};
 use super::scope::Scope;
 
@@ -44,7 +44,7 @@ pub(super) enum Gap {
     /// The API had more requests than are recorded.
     Truncated(ApiKey),
     /// Only the recording had writes of this API.
-    Vanished(ApiKey),
+    NotRepeated(ApiKey),
     /// The tests after an accepted failure did not run.
     LaterTests,
     /// See [`Coverage::has_joint_faults`].
@@ -162,8 +162,8 @@ impl Search {
 
     /// Whether the next fault is a likely one, for a test that nothing has broken yet.
     pub(super) fn is_promising(&self) -> bool {
-        let is_likely = |Attempt { fault, .. }| fault.fault.promise(fault.api) == Promise::Likely;
-        !self.has(Standing::Confirmed) && self.peek().is_some_and(is_likely)
+        let is_likely = |Attempt { fault, .. }| fault.fault.likelihood(fault.api) == Likelihood::Likely;
+        !self.has(Status::Confirmed) && self.peek().is_some_and(is_likely)
     }
 
     /// Ends an attempt that gave no result, and queues it again.
@@ -175,13 +175,13 @@ impl Search {
 
     /// Adds a finding, or merges it into an equal one. Returns whether it is news that this breaks the test.
     pub(super) fn add(&mut self, mut finding: Finding) -> bool {
-        let is_confirmed = finding.standing == Standing::Confirmed;
+        let is_confirmed = finding.status == Status::Confirmed;
         let Some(known) = self.findings.iter_mut().find(|known| known.is_like(&finding)) else {
             self.findings.push(finding);
             return is_confirmed;
         };
-        let is_news = is_confirmed && known.standing == Standing::Unconfirmed;
-        if is_news {
+        let is_newly_confirmed = is_confirmed && known.status == Status::Unconfirmed;
+        if is_newly_confirmed {
             std::mem::swap(known, &mut finding);
         }
         for (fault, cause) in finding.cases() {
@@ -189,7 +189,7 @@ impl Search {
                 known.others.push((fault, cause.clone()));
             }
         }
-        is_news
+        is_newly_confirmed
     }
 
     /// Drops the findings that rest on a flaky test. Their faults are tried again, because they may break another.
@@ -211,10 +211,10 @@ impl Search {
             }
             let lacks_first = unreached.iter().any(|fault| fault.is_at(api, 1));
             if writes_records(api) && lacks_first && injected.iter().all(|fault| fault.api != api) {
-                gaps.push(Gap::Vanished(api));
+                gaps.push(Gap::NotRepeated(api));
             }
         }
-        if *lacks_later_tests && !self.has(Standing::Confirmed) {
+        if *lacks_later_tests && !self.has(Status::Confirmed) {
             gaps.push(Gap::LaterTests);
         }
         if self.recording.active_application_count < self.recording.application_count {
@@ -230,11 +230,11 @@ impl Search {
     pub(super) fn verdict(&self) -> Option<Verdict> {
         let is_complete = self.gaps().is_empty();
         let has_injected = !self.coverage.injected.is_empty();
-        Some(if self.has(Standing::Confirmed) {
+        Some(if self.has(Status::Confirmed) {
             Verdict::Broken
         } else if self.instability.is_some() {
             if self.has_passed { Verdict::Flaky } else { Verdict::Failing }
-        } else if self.has(Standing::Unconfirmed) || self.has(Standing::Undecided) || self.is_absent() {
+        } else if self.has(Status::Unconfirmed) || self.has(Status::Undecided) || self.is_absent() {
             Verdict::Undecided
         } else if self.recording.request_count == 0 && self.recording.preempted_count == 0 {
             return None;
@@ -251,15 +251,15 @@ impl Search {
             Verdict::Undecided
         } else if !is_complete {
             Verdict::Incomplete
-        } else if self.has(Standing::Accepted) {
+        } else if self.has(Status::Accepted) {
             Verdict::Accepted
         } else {
             Verdict::Passed
         })
     }
 
-    pub(super) fn has(&self, standing: Standing) -> bool {
-        self.findings.iter().any(|finding| finding.standing == standing)
+    pub(super) fn has(&self, status: Status) -> bool {
+        self.findings.iter().any(|finding| finding.status == status)
     }
 }
 

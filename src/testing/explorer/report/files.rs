@@ -9,7 +9,7 @@ use streamkeeper_base::types::printable::{printable_json, printable_lines};
 use super::{Report, TestReport, exit_code_of, verdict_name};
 use crate::explorer::acceptance::accepting_lines;
 use crate::explorer::error::ChaosError;
-use crate::explorer::finding::{Failure, Finding, Standing};
+use crate::explorer::finding::{Failure, Finding, Status};
 use crate::explorer::search::Verdict;
 
 const JUNIT_FILE: &str = "junit.xml";
@@ -66,7 +66,7 @@ impl<'a> Report<'a> {
     fn failures(&self) -> Vec<&'a Failure> {
         let mut failures = Vec::new();
         for TestReport { search, .. } in &self.tests {
-            let findings = search.findings.iter().filter(|it| it.is_problem() || it.standing == Standing::Undecided);
+            let findings = search.findings.iter().filter(|it| it.is_problem() || it.status == Status::Undecided);
             failures.extend(search.instability.iter().chain(findings.map(|finding| &finding.failure)));
         }
         failures
@@ -106,7 +106,7 @@ impl<'a> Report<'a> {
     fn finding_json(&self, finding: &Finding) -> Value {
         let failure = &finding.failure;
         json!({
-            "status": finding.standing,
+            "status": finding.status,
             "cause": failure.cause,
             "replays": finding.cases().map(|(fault, _)| self.replay(fault, None)).collect::<Value>(),
             "accept": failure.injected.is_some().then(|| accepting_lines(finding).join("\n")),

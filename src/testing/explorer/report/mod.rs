@@ -16,7 +16,7 @@ use streamkeeper_testkit::faults::chaos::subject::Subject;
 
 use super::acceptance::{Entry, Rule};
 use super::explore::{Explorer, Stop};
-use super::finding::{Failure, Finding, Standing};
+use super::finding::{Failure, Finding, Status};
 use super::run::TestLog;
 use super::search::{Search, Verdict};
 
@@ -145,7 +145,7 @@ impl<'a> Report<'a> {
         if tests.values().any(|search| search.instability.is_some()) {
             lines.push("Failures that are hidden by those that occur without faults.".to_owned());
         }
-        if tests.values().flat_map(|search| &search.findings).any(|finding| finding.standing == Standing::Accepted) {
+        if tests.values().flat_map(|search| &search.findings).any(|finding| finding.status == Status::Accepted) {
             lines.push(
                 "What accepted failures hide: later checks, losses outside Kafka, and unreported failures.".to_owned(),
             );

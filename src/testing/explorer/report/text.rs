@@ -11,7 +11,7 @@ use streamkeeper_testkit::faults::chaos::table::ChaosFault;
 use super::{Report, TestReport, first_of, verdict_name};
 use crate::explorer::acceptance::accepting_lines;
 use crate::explorer::explore::{Explorer, Repetition};
-use crate::explorer::finding::{Failure, Finding, HANG, Standing};
+use crate::explorer::finding::{Failure, Finding, HANG, Status};
 use crate::explorer::run::Injected;
 use crate::explorer::search::{Gap, Search, Verdict};
 use crate::explorer::selection::Selecting;
@@ -100,17 +100,17 @@ impl Report<'_> {
         }
         for finding in &search.findings {
             let faults = fault_names(finding.cases().map(|(fault, _)| fault));
-            match finding.standing {
-                Standing::Accepted => {
+            match finding.status {
+                Status::Accepted => {
                     let symptoms = finding.cases().flat_map(|(_, cause)| cause.symptoms.iter().map(String::as_str));
                     let symptoms = Vec::from_iter(symptoms.collect::<BTreeSet<_>>()).join(" ");
                     lines.push(format!("Accepted: {symptoms} after {faults}."));
                     lines.extend(quoted_lines(&finding.failure).take(1));
                 }
-                Standing::Uncommitted => lines.push(format!(
+                Status::Uncommitted => lines.push(format!(
                     "After {faults}, it failed, but nothing was lost: the send's input was not committed."
                 )),
-                Standing::Undecided | Standing::Unconfirmed | Standing::Confirmed => {
+                Status::Undecided | Status::Unconfirmed | Status::Confirmed => {
                     lines.push(String::new());
                     lines.extend(self.finding_lines(finding));
                 }
@@ -120,11 +120,11 @@ impl Report<'_> {
     }
 
     fn finding_lines(&self, finding: &Finding) -> Vec<String> {
-        let Finding { failure, standing, others, replays, failed_replays, controls } = finding;
+        let Finding { failure, status, others, replays, failed_replays, controls } = finding;
         let mut lines = Vec::new();
-        match standing {
-            Standing::Unconfirmed => lines.push("A run failed, but the failure was not confirmed.".to_owned()),
-            Standing::Undecided => lines.push(UNDECIDED_SEND.to_owned()),
+        match status {
+            Status::Unconfirmed => lines.push("A run failed, but the failure was not confirmed.".to_owned()),
+            Status::Undecided => lines.push(UNDECIDED_SEND.to_owned()),
             _ => {}
         }
         lines.extend(self.output_lines(failure));
@@ -133,7 +133,7 @@ impl Report<'_> {
             return lines;
         };
 
-        let verb = match (failure.cause.symptoms.contains(HANG), *standing == Standing::Confirmed) {
+        let verb = match (failure.cause.symptoms.contains(HANG), *status == Status::Confirmed) {
             (true, true) => "hangs",
             (true, false) => "hung",
             (false, true) => "fails",
@@ -162,7 +162,7 @@ impl Report<'_> {
         if !others.is_empty() {
             lines.push(format!("It failed in the same way with {}.", fault_names(others.iter().map(|(it, _)| *it))));
         }
-        if *failed_replays == 0 && *standing == Standing::Unconfirmed {
+        if *failed_replays == 0 && *status == Status::Unconfirmed {
             lines.push("The fault may not be the cause. If the host was overloaded, lower --jobs.".to_owned());
             return lines;
         }
@@ -279,7 +279,7 @@ fn coverage_lines(search: &Search, verdict: Verdict) -> Vec<String> {
     lines.extend(search.gaps().into_iter().map(|gap| match gap {
         Gap::Untried(count) => format!("The search needs at least {}.", pluralize(count, "more run")),
         Gap::Truncated(api) => format!("It has more {} requests than get faults. Make the test smaller.", api.name()),
-        Gap::Vanished(api) => format!("Its {} requests did not recur. Make each run do the same.", api.name()),
+        Gap::NotRepeated(api) => format!("Its {} requests did not recur. Make each run do the same.", api.name()),
         Gap::LaterTests => "After a failure, some tests gave no result. Let the command continue after one.".to_owned(),
         Gap::IdleApplication => IDLE_APPLICATION.to_owned(),
         Gap::Preempted => PREEMPTED.to_owned(),

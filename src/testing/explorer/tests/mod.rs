@@ -12,7 +12,7 @@ use streamkeeper_testkit::faults::chaos::plan::PlannedFault;
 
 use super::acceptance::{Acceptance, accepting_lines};
 use super::explore::{Explorer, Options, Stop};
-use super::finding::{Finding, HANG, Standing};
+use super::finding::{Finding, HANG, Status};
 use super::report::Report;
 use super::scope::{Scope, Shard};
 use super::search::Verdict;
@@ -121,7 +121,7 @@ fn findings(explorer: &Explorer) -> impl Iterator<Item = &Finding> {
 
 /// Describes each confirmed finding: the test, the fault, the test that fails, and whether it hangs.
 fn found(explorer: &Explorer) -> BTreeSet<String> {
-    let confirmed = findings(explorer).filter(|finding| finding.standing == Standing::Confirmed);
+    let confirmed = findings(explorer).filter(|finding| finding.status == Status::Confirmed);
     let describe = |Finding { failure, .. }: &Finding| {
         let cause = &failure.cause;
         assert!(failure.quote.iter().all(|line| *line == cause.failed_test), "another test is quoted");

@@ -130,7 +130,7 @@ pub(super) const FAULTS: &[Row] = {
 
 /// How likely a fault at a request is to find a bug, from most to least.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Promise {
+pub enum Likelihood {
     Likely,
     /// The request writes, commits or returns records.
     AtRecords,
@@ -156,14 +156,14 @@ impl ChaosFault {
         self.row().name
     }
 
-    pub fn promise(self, api: ApiKey) -> Promise {
+    pub fn likelihood(self, api: ApiKey) -> Likelihood {
         let row = self.row();
         if row.likely_at.contains(&api) {
-            Promise::Likely
+            Likelihood::Likely
         } else if self.is_at_records() || writes_records(api) {
-            Promise::AtRecords
+            Likelihood::AtRecords
         } else {
-            Promise::Other
+            Likelihood::Other
         }
     }
 
