@@ -21,6 +21,7 @@ use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::InitProducerIdRequest;
 use tempfile::TempDir;
 
+use crate::support::gateway::eventually;
 use crate::support::kafka::{TxnProducer, call, connect, produce};
 use crate::support::{Launcher, Process, expect_failure, http};
 
@@ -249,8 +250,8 @@ fn mistakes_are_reported_and_change_nothing() {
     assert_eq!(host.run("ls . photos"), ".:\ndata\nphotos\n\nphotos:\ncat\n");
 }
 
-#[test]
-fn compaction_waits_for_a_backup_but_a_second_backup_does_not() {
+#[tokio::test]
+async fn compaction_waits_for_a_backup_but_a_second_backup_does_not() {
     let host = Host::new();
     let launcher = host.launcher("data").set("log.cleaner.backoff.ms", "1").set("checkpoint.interval.ms", "1");
     let broker = launcher.argument("--topic").argument("table:1:cleanup.policy=compact,segment.ms=1").start();
@@ -262,6 +263,11 @@ fn compaction_waits_for_a_backup_but_a_second_backup_does_not() {
         host.run(&format!("{write}; sk backup copies"));
         assert_eq!((200, session.checksum()), (before.0, before.clone()));
     }
+
+    let compacted_bytes = || metric(&broker, "log_compaction_read_bytes_total");
+    assert_eq!(compacted_bytes(), 0);
+    assert_eq!(session.request("DELETE", "").0, 200);
+    eventually("the compaction that was due has run", || (compacted_bytes() > 0).then_some(())).await;
 }
 
 #[test]

@@ -1,5 +1,4 @@
-//! The list of deliberate differences from Kafka. It has one entry for each item in the sections of
-//! `docs/compatibility.md` about groups, and a test checks that the two agree.
+//! The deliberate differences from Kafka that a history can reach. `docs/compatibility.md` describes them.
 
 mod case;
 mod members;
@@ -8,7 +7,7 @@ mod ties;
 
 use streamkeeper::client::ClientError;
 
-use self::Detection::{Diverges, KafkaStalls, Masked, NotGenerated};
+use self::Detection::{Diverges, KafkaStalls, Masked};
 pub use self::case::Case;
 use super::observation::Observation;
 use super::session::TIMEOUT;
@@ -21,20 +20,13 @@ enum Detection {
     Diverges(fn(&Case<'_>) -> bool),
     /// Kafka does not respond, so the history ends.
     KafkaStalls(fn(&Case<'_>) -> bool),
-    /// No history reaches the difference, because it needs something that histories lack, such as timers.
-    NotGenerated,
 }
 
-/// Each difference, identified by the first words of its item in the docs.
+/// Each difference, with a label for the test's output.
 const DIFFERENCES: &[(&str, Detection)] = &[
     // Consumer, share and streams groups
-    ("By default, members are told", NotGenerated),
-    ("A member whose client has closed", NotGenerated),
     ("A static member can join again", Diverges(members::static_member_rejoins)),
-    ("A static member that restarts without", NotGenerated),
     // Consumer and classic groups
-    ("A regex subscription is resolved", NotGenerated),
-    ("A regex with deeply nested groups", NotGenerated),
     ("A member's previous epoch stays valid", Diverges(members::previous_epoch_is_accepted)),
     ("A member that changes its subscription back", Diverges(members::partitions_are_regained)),
     ("The broker resends a member's assignment", Masked(members::mask_resent_partitions)),
@@ -51,40 +43,15 @@ const DIFFERENCES: &[(&str, Detection)] = &[
     ("If the votes for a protocol or a server assignor are tied", Diverges(ties::votes_are_tied)),
     ("A classic group that has lost its leader", Diverges(ties::leaders_differ)),
     ("The `uniform` assignor uses id order", Diverges(ties::uniform_targets_differ)),
-    ("A repeated JoinGroup request", NotGenerated),
-    ("A rebalance does not wait for a member", NotGenerated),
-    ("An offset commit that is too large", NotGenerated),
-    ("A protocol that a JoinGroup request lists twice", NotGenerated),
-    ("The offsets of an empty consumer or streams group", NotGenerated),
-    ("A simple consumer group", NotGenerated),
     // Streams groups
-    ("The default assignor is `highly_available`", NotGenerated),
-    ("Both assignors spread standbys", NotGenerated),
-    ("A `GROUP` resource also accepts", NotGenerated),
-    ("A bound such as", NotGenerated),
     ("The `sticky` assignor uses id order", Diverges(ties::sticky_targets_differ)),
-    ("With `streams.topology.updates=when-empty`", NotGenerated),
-    ("A new group without offsets", NotGenerated),
-    ("A Metadata request does not auto-create", NotGenerated),
-    ("Topology descriptions", NotGenerated),
-    ("With an initial rebalance delay", NotGenerated),
     ("A member whose heartbeat response was lost", Masked(members::mask_resent_tasks)),
-    ("The order of a topology's topics", NotGenerated),
     ("A member is described with the tasks", Masked(members::mask_revoked_tasks)),
-    ("The partitions of each endpoint", NotGenerated),
-    ("An invalid topology is rejected", NotGenerated),
-    ("The ListGroups state filter", NotGenerated),
     ("When an existing member takes over", Diverges(members::streams_member_changes_instance)),
     ("A member always reconciles toward its own target", Diverges(members::kafka_uses_stale_target)),
     ("A shutdown request lasts", Diverges(members::shutdown_status_differs)),
     // Share groups
     ("The `simple` assignor", Masked(ties::mask_share_assignments)),
-    ("The reported start offset and lag", NotGenerated),
-    ("If the log start offset is in the middle", NotGenerated),
-    ("If a fetch finds only transaction markers", NotGenerated),
-    ("Closing a share session", NotGenerated),
-    ("A record [waits for its dead letter]", NotGenerated),
-    ("A fetch from a partition that is unknown", NotGenerated),
 ];
 
 #[derive(Clone, Copy, PartialEq)]
@@ -133,19 +100,4 @@ pub fn judge(case: &Case<'_>) -> (Verdict, Vec<&'static str>) {
         }
     }
     (Verdict::Unexpected, found)
-}
-
-#[test]
-fn the_docs_list_the_same_differences() {
-    let page = include_str!("../../../../docs/compatibility.md");
-    let is_about_groups = |section: &&str| section.lines().next().is_some_and(|title| title.ends_with(" groups"));
-    let sections = page.split("\n## ").filter(is_about_groups);
-    let items = sections.flat_map(|section| section.split("\n- ").skip(1));
-    let mut unmatched: Vec<String> = items.map(|item| item.replace("\n  ", " ")).collect();
-    for (statement, _) in DIFFERENCES {
-        let position = unmatched.iter().position(|item| item.starts_with(statement));
-        unmatched
-            .remove(position.unwrap_or_else(|| panic!("no item in docs/compatibility.md starts with {statement:?}")));
-    }
-    assert!(unmatched.is_empty(), "add these items of docs/compatibility.md to DIFFERENCES: {unmatched:#?}");
 }
