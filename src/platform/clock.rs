@@ -156,9 +156,16 @@ impl Clock {
     /// The time that decides whether data is old enough to be deleted.
     #[doc(hidden)]
     pub fn expiry_time(&self) -> ExpiryTime {
+        self.read().1
+    }
+
+    /// [`Clock::now`] and [`Clock::expiry_time`], from one reading.
+    #[doc(hidden)]
+    pub fn read(&self) -> (TimestampMs, ExpiryTime) {
         let mut skips = self.skips.lock();
-        let (_, wall) = self.observe(&mut skips);
-        ExpiryTime { wall, skips: array::from_fn(|index| skips.held.get(index).map(|it| it.0).unwrap_or_default()) }
+        let (now, wall) = self.observe(&mut skips);
+        let skips = array::from_fn(|index| skips.held.get(index).map(|it| it.0).unwrap_or_default());
+        (now, ExpiryTime { wall, skips })
     }
 
     /// The wall-clock time, and each held skip with its remaining milliseconds, for [`Clock::resume`].

@@ -129,8 +129,8 @@ impl<X: Extension> Engine<X> {
 
     /// Reads the time for the next commit batch from `clock`.
     pub fn read_clock(&mut self, clock: &Clock) {
-        self.env.now = clock.now();
-        let time = clock.expiry_time();
+        let (now, time) = clock.read();
+        self.env.now = now;
         self.env.wall_ahead_ms = time.wall.0.saturating_sub(self.env.now.0);
         self.env.skips = time.skips;
     }

@@ -14,6 +14,7 @@
 //!
 //! The witness's heartbeat ends the suspect's session. No timer does, so an outage of all members removes none.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use streamkeeper_base::config::Timing;
@@ -149,20 +150,39 @@ pub(in crate::coordinator) fn renew(soft: &mut Soft, env: &Env, heartbeat: Heart
     let Heartbeat { group_id, member_id, mut timing, .. } = heartbeat;
     let presence = &mut soft.presence;
     let key = (group_id.clone(), member_id.clone());
-    let timed_out_at = presence.members.entry(key.clone()).or_default().timed_out_at;
-    let has_timed_out = timed_out_at.is_some_and(|at| env.now < at.plus_ms(TIMED_OUT_MS));
-    let link = presence.connect(&key, heartbeat, env.now, has_timed_out);
-    let shortest_ms = pace::shortest_interval_ms(timing, presence.member_mut(&key).setup_ms);
+    let known_count = presence.members.len();
+    let entry = presence.members.entry(key.clone());
+    let member_count = known_count + usize::from(matches!(entry, Entry::Vacant(_)));
+    let member = entry.or_default();
+    let has_timed_out = member.timed_out_at.is_some_and(|at| env.now < at.plus_ms(TIMED_OUT_MS));
+    let previous = member.link;
+    let is_on = |connection: Connection| matches!(previous, Link::Open { id, .. } if id == connection.id);
+    if let Some(connection @ Connection { setup_ms, .. }) = heartbeat.connection {
+        // A slow broker also delays the setup of the next connection, which must not make the member distant.
+        member.setup_ms = if is_on(connection) || has_timed_out { member.setup_ms.min(setup_ms) } else { setup_ms };
+    }
+    let shortest_ms = pace::shortest_interval_ms(timing, member.setup_ms);
     let floor_ms = if timing.heartbeat_interval.is_set { 0 } else { shortest_ms };
     timing.heartbeat_interval.is_set |= has_timed_out;
-    let member_count = presence.members.len();
     let settled_ms = pace::heartbeat_interval_ms(timing, member_count, false);
     let session = timers::session(group_id, member_id);
     soft.timers.set_session(session, env.now, timing.session_timeout.ms, timing.heartbeat_interval.ms.max(floor_ms));
 
+    let removes_early = env.config.group_disconnect_detection_enable && !timing.session_timeout.is_set;
+    let grace_ms = i64::from(settled_ms.max(shortest_ms.saturating_mul(RECONNECT_INTERVALS))) + RECONNECT_MS;
+    member.grace_ms = (removes_early && !heartbeat.is_static).then_some(grace_ms);
+    member.has_work = heartbeat.has_work;
+    member.waiting_since = heartbeat.is_waiting.then(|| member.waiting_since.unwrap_or(env.now));
+    let is_waiting = member.waiting_since.is_some_and(|since| env.now < since.plus_ms(WAIT_MS_MAX));
+
+    let link = match heartbeat.connection {
+        // The release of a held join has no connection, and is no witness.
+        None => Link::Unknown,
+        Some(connection) if is_on(connection) => previous,
+        Some(connection) => presence.connect(&key, connection.id, env.now, heartbeat.is_new),
+    };
     // The member is about to get the suspect's work.
     let mut awaits_removal = false;
-    let removes_early = env.config.group_disconnect_detection_enable && !timing.session_timeout.is_set;
     while removes_early && let Some((suspect_key, dead_at)) = presence.next_suspect(group_id, link) {
         awaits_removal |= dead_at <= env.now.plus_ms(i64::from(settled_ms));
         if dead_at > env.now {
@@ -176,19 +196,14 @@ pub(in crate::coordinator) fn renew(soft: &mut Soft, env: &Env, heartbeat: Heart
         presence.removed.set(dead, env.now.plus_ms(i64::from(timing.session_timeout.ms)));
     }
 
-    let member = presence.member_mut(&key);
-    let grace_ms = i64::from(settled_ms.max(shortest_ms.saturating_mul(RECONNECT_INTERVALS))) + RECONNECT_MS;
-    member.grace_ms = (removes_early && !heartbeat.is_static).then_some(grace_ms);
-    member.has_work = heartbeat.has_work;
-    member.waiting_since = heartbeat.is_waiting.then(|| member.waiting_since.unwrap_or(env.now));
-    let is_waiting = member.waiting_since.is_some_and(|since| env.now < since.plus_ms(WAIT_MS_MAX));
     pace::heartbeat_interval_ms(timing, member_count, is_waiting || awaits_removal).max(floor_ms)
 }
 
 impl Presence {
     /// Whether the member's client has closed its heartbeat connection, and has sent no heartbeat since.
     pub(in crate::coordinator) fn is_disconnected(&self, group_id: &GroupId, member_id: &MemberId) -> bool {
-        matches!(self.link_of(group_id, member_id), Link::Closed { .. } | Link::Dead)
+        let are_all_connected = self.senders.len() == self.members.len();
+        !are_all_connected && matches!(self.link_of(group_id, member_id), Link::Closed { .. } | Link::Dead)
     }
 
     /// Whether the member's session was ended because its connections closed.
@@ -318,20 +333,12 @@ impl Presence {
         std::mem::take(&mut self.aborts)
     }
 
-    /// Records the connection of a heartbeat, and returns its link. A held join's release has none, and is no witness.
-    fn connect(&mut self, key: &MemberKey, heartbeat: Heartbeat<'_>, now: TimestampMs, has_timed_out: bool) -> Link {
-        let Some(Connection { id: connection, setup_ms }) = heartbeat.connection else { return Link::Unknown };
-        let member = self.member_mut(key);
-        let previous = member.link;
-        let is_same = matches!(previous, Link::Open { id, .. } if id == connection);
-        // A slow broker also delays the setup of the next connection, which must not make the member distant.
-        member.setup_ms = if is_same || has_timed_out { member.setup_ms.min(setup_ms) } else { setup_ms };
-        if is_same {
-            return previous;
-        }
+    /// Moves a member to a new connection, and returns its link.
+    fn connect(&mut self, key: &MemberKey, id: ConnectionId, now: TimestampMs, has_joined: bool) -> Link {
+        let previous = self.member_mut(key).link;
         self.unlink(key, previous);
-        self.senders.insert((connection, key.clone()));
-        let link = Link::Open { id: connection, since: self.moment(now), has_joined: heartbeat.is_new };
+        self.senders.insert((id, key.clone()));
+        let link = Link::Open { id, since: self.moment(now), has_joined };
         self.member_mut(key).link = link;
         link
     }
