@@ -244,7 +244,7 @@ impl Member {
         let subtopologies = group.and_then(|group| group.topology?.subtopologies);
         Ok(subtopologies.map(|all| {
             let topics = all.iter().flat_map(|it| &it.source_topics).map(ToString::to_string);
-            BTreeSet::from_iter(topics).into_iter().collect()
+            topics.collect::<BTreeSet<_>>().into_iter().collect()
         }))
     }
 

@@ -9,14 +9,16 @@ use super::TopicOffsets;
 use crate::Env;
 use crate::coordinator::{Coordinator, Soft};
 
+/// Returns the range of a partition's records, and its log end offset.
+type OffsetsOf<'a> = &'a dyn Fn(&Env, TopicPartition) -> (Range<i64>, i64);
+
 /// The coordinator's [view](crate::StateMachine::View) of the logs.
 #[derive(Clone, Copy, Default)]
 pub enum Logs<'a> {
     /// The input needs no offsets.
     #[default]
     Unread,
-    /// Returns the range of a partition's records, and its log end offset.
-    Local(&'a dyn Fn(&Env, TopicPartition) -> (Range<i64>, i64)),
+    Local(OffsetsOf<'a>),
     /// The logs are in another cluster, from which the sender of the input has read these offsets.
     Remote(&'a TopicOffsets),
 }
