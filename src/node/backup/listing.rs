@@ -68,7 +68,7 @@ pub struct Origin {
     /// The broker's retention settings in effect, by name. Empty before version 0.5.0.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub retention: BTreeMap<String, String>,
-    /// The contents of the [`initial_options`] file. Missing before version 0.6.0.
+    /// The contents of the file `INITIAL_OPTIONS`. Missing before version 0.6.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub initial_options: Option<String>,
 }
