@@ -1,6 +1,9 @@
 package wordcount;
 
+import java.io.FileDescriptor;
+import java.io.FileOutputStream;
 import java.io.IOException;
+import java.io.PrintStream;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -38,9 +41,11 @@ public final class WordCount {
         String bootstrap = System.getProperty("bootstrap.servers", "127.0.0.1:9092");
         var streams = new KafkaStreams(topology(), settings(bootstrap, stateDir));
 
+        // On Ctrl-C, Maven dismantles System.out while the application closes. Printing to it can then abort close().
+        var out = new PrintStream(new FileOutputStream(FileDescriptor.out), true);
         var failed = new CountDownLatch(1);
         streams.setStateListener((state, previous) -> {
-            System.out.println(state == State.RUNNING ? "RUNNING with tasks " + activeTasks(streams) : state);
+            out.println(state == State.RUNNING ? "RUNNING with tasks " + activeTasks(streams) : state);
             if (state == State.ERROR) {
                 failed.countDown();
             }
@@ -50,7 +55,7 @@ public final class WordCount {
             deleteRecursively(stateDir);
         }));
 
-        System.out.println("Connecting to " + bootstrap);
+        out.println("Connecting to " + bootstrap);
         streams.start();
         failed.await();
         System.exit(1);
