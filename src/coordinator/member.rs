@@ -117,10 +117,14 @@ impl Caller {
             changes: Vec::new(),
         };
         let Err(error) = member.heartbeat().await else { return Ok(member) };
-        Err(match member.topics_of_group().await? {
-            Some(topics) if topics != member.topics => MemberError::OtherTopics(topics),
-            _ => error.into(),
-        })
+        // A group gives this error if it rejects every change of its topology, or if other members still run it.
+        if matches!(error, CoordinatorError::Rejected { code: ErrorCode::InvalidRequest, .. })
+            && let Ok(Some(topics)) = member.topics_of_group().await
+            && topics != member.topics
+        {
+            return Err(MemberError::OtherTopics(topics));
+        }
+        Err(error.into())
     }
 }
 
