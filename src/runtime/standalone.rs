@@ -11,7 +11,7 @@ use streamkeeper_base::stored::versions::Encoded;
 use streamkeeper_base::types::{Lsn, TopicPartition};
 use streamkeeper_state::stored::Record;
 use streamkeeper_state::{Env, ReplyTo, StateMachine};
-use streamkeeper_storage::journal::{Item, Reference, ReferenceError, ReferencedBatches};
+use streamkeeper_storage::journal::{self, Item, Reference, ReferenceError, ReferencedBatches};
 
 use crate::engine::{Engine, Step};
 use crate::recovery::{Recovered, Replayed};
@@ -34,16 +34,17 @@ impl Standalone {
     pub fn load(options: &Options, offsets: Option<HostOffsets>) -> Result<LoadedRuntime<Self>, OpenError> {
         let has_records = || OpenError::other(format!("{} {HAS_RECORDS}", options.data_dir.display()));
         let opened = OpenedRuntime::open(options, Arc::new(options.durability.disk()), |options, source, rng| {
-            match source.disk.list(&source.logs_dir) {
-                Ok(entries) if entries.iter().any(|entry| entry.is_dir) => return Err(has_records()),
+            let logs_dir = source.logs_dir.clone();
+            let reject_logs = |journal: &journal::Options, _| match journal.disk.list(&logs_dir) {
+                Ok(entries) if entries.iter().any(|entry| entry.is_dir) => Err(has_records()),
                 Err(error) if error.kind() != ErrorKind::NotFound => {
-                    return Err(OpenError::other(format!("cannot list {}: {error}", source.logs_dir.display())));
+                    Err(OpenError::other(format!("cannot list {}: {error}", logs_dir.display())))
                 }
-                _ => {}
-            }
+                _ => Ok(()),
+            };
             let mut has_batches = false;
             let mut replayed =
-                Replayed::<Self>::read(options, source, rng, Arc::new(NoBatches), &|_, _| Ok(()), &mut |entry| {
+                Replayed::<Self>::read(options, source, rng, Arc::new(NoBatches), &reject_logs, &mut |entry| {
                     has_batches |=
                         entry.items.iter().any(|item| matches!(item, Item::Append { .. } | Item::Reference(_)));
                 })?;

@@ -54,7 +54,7 @@ pub trait StateMachine: Default {
     /// A request, an expired timer, or the result of an effect.
     type Input;
     /// What `decide` may read of the state that others own.
-    type View<'a>: Default;
+    type View<'a>;
     /// A change to one key of the hard state.
     type Record;
     /// The result sent to a caller.
@@ -69,10 +69,6 @@ pub trait StateMachine: Default {
     /// Computes the records, replies and effects for an input. The hard state is read-only here, so it stays intact
     /// after an error or a panic.
     fn decide(&self, soft: &mut Self::Soft, env: &mut Env, view: Self::View<'_>, input: Self::Input) -> Decision<Self>;
-
-    /// Updates the soft state for records that are about to be replayed. The runtime skips this step if it drops the
-    /// decision because it is too large.
-    fn accept(&self, _soft: &mut Self::Soft, _env: &Env, _scope: &Self::Scope, _records: &[Self::Record]) {}
 
     /// Applies one record. Must accept any record, with keys in any order. A tombstone for an unknown key is a no-op.
     fn replay(&mut self, lsn: Lsn, record: &Self::Record);

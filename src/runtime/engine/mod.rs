@@ -221,7 +221,7 @@ impl<X: Extension> Engine<X> {
         let lsn = self.last_lsn.next();
         let items = decision.records.iter().map(|record| persist::item(lsn, record));
         let Some(items) = self.encode(items, rejection, step) else { return };
-        self.transactions.hard.accept(&mut self.transactions.soft, &self.env, &(), &decision.records);
+        self.transactions.hard.arm_started(&mut self.transactions.soft, &self.env, &decision.records);
         if let Some(reason) = abort_reason {
             events::log_transactions(&mut step.events, &decision, reason);
         }
@@ -468,7 +468,7 @@ impl<X: Extension> Engine<X> {
     /// Replays transaction records at the next LSN and returns their items.
     pub fn replay_txn(&mut self, records: &[transactions::Record]) -> Vec<Item> {
         let lsn = self.last_lsn.next();
-        self.transactions.hard.accept(&mut self.transactions.soft, &self.env, &(), records);
+        self.transactions.hard.arm_started(&mut self.transactions.soft, &self.env, records);
         for record in records {
             self.transactions.hard.replay(lsn, record);
         }
@@ -529,7 +529,7 @@ pub struct Identity {
 /// Calls a state machine's `decide`, and returns `None` if it panics. A panic cannot have changed hard state. The soft
 /// state in the input's scope is rebuilt, and only the caller and the requests parked in that scope fail.
 /// In a checked build the panic is passed on instead.
-pub fn decide<C: StateMachine, X: Extension>(
+pub fn decide<C: for<'a> StateMachine<View<'a> = ()>, X: Extension>(
     state: &mut MachineState<C>,
     env: &mut Env,
     input: C::Input,
@@ -537,9 +537,7 @@ pub fn decide<C: StateMachine, X: Extension>(
     step: &mut Step<X>,
 ) -> Option<Decision<C>> {
     let scope = C::scope(&input);
-    catch_panic(state, env, scope, caller, step, |machine, soft, env| {
-        machine.decide(soft, env, C::View::default(), input)
-    })
+    catch_panic(state, env, scope, caller, step, |machine, soft, env| machine.decide(soft, env, (), input))
 }
 
 /// Runs any closure on a state machine, with the same panic handling as [`decide`].

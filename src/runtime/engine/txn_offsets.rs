@@ -4,12 +4,13 @@
 use streamkeeper_base::types::{ErrorCode, ProducerEpoch, ProducerId, TransactionalId};
 use streamkeeper_protocol::messages::TxnOffsetCommitRequest;
 use streamkeeper_state::coordinator::offsets::txn_commit;
-use streamkeeper_state::coordinator::{Coordinator, Scope};
+use streamkeeper_state::coordinator::streams::TopicOffsets;
+use streamkeeper_state::coordinator::{Coordinator, Logs, Scope};
 use streamkeeper_state::transactions::{self, IfNotAdded, TransactionCoordinator, TxnWrite};
 use streamkeeper_state::{Decision, ReplyTo, RequestContext, StateMachine, coordinator};
 use streamkeeper_storage::journal::Item;
 
-use super::{Engine, Extension, Step, catch_panic, decide};
+use super::{Engine, Extension, Step, catch_panic};
 use crate::{Reply, persist};
 
 /// First `TxnOffsetCommit` version that implicitly adds the group to the transaction (KIP-890).
@@ -41,7 +42,10 @@ impl<X: Extension> Engine<X> {
 
         let input = coordinator::Input::TxnOffsetCommit(commit, txn_error);
         let scope = Coordinator::scope(&input);
-        let decision = decide(&mut self.coordinator, &mut self.env, input, caller, step);
+        let decision =
+            catch_panic(&mut self.coordinator, &mut self.env, scope.clone(), caller, step, |groups, soft, env| {
+                groups.decide(soft, env, Logs::Remote(&TopicOffsets::default()), input)
+            });
         let mut decision = decision.unwrap_or_else(Decision::empty);
         self.coordinator.hard.accept(&mut self.coordinator.soft, &self.env, &scope, &decision.records);
         decision.required_lsn = decision.required_lsn.max(self.transactions.hard.lsn());

@@ -503,42 +503,6 @@ impl StateMachine for Coordinator {
         decision
     }
 
-    fn accept(&self, soft: &mut Soft, env: &Env, scope: &Scope, records: &[Record]) {
-        if let Some(meter) = scope.meter {
-            soft.meters.count(meter, records);
-        }
-        for record in records {
-            match record {
-                Record::GroupDeleted { group } => {
-                    streams::timers::clear_group(soft, group);
-                    soft.consumers.remove(group);
-                    soft.shares.remove(group);
-                    soft.notes.remove(group);
-                    classic::groups::unload(soft, group);
-                }
-                // A member has left, or has inherited the offsets of the static member that it replaces.
-                Record::StreamsGroupMemberMetadata { group, member, .. } => {
-                    streams::account_task_offsets(soft, env, group, member);
-                }
-                Record::ConsumerGroupTargetAssignmentMember { group, member, value: Some(target) }
-                    if !target.topic_partitions.is_empty() =>
-                {
-                    soft.presence.on_work_due(&(group.clone(), member.clone()));
-                }
-                Record::StreamsGroupTargetAssignmentMember { group, member, value: Some(target) }
-                    if !target.tasks.active.is_empty() =>
-                {
-                    soft.presence.on_work_due(&(group.clone(), member.clone()));
-                }
-                _ => {}
-            }
-        }
-        // The retention scan itself deletes the groups that it drains, so those groups need no tracking.
-        if !matches!(scope.meter, Some(Meter::OffsetExpirations)) {
-            soft.drained_groups.observe(self, env, records);
-        }
-    }
-
     fn replay(&mut self, lsn: Lsn, record: &Record) {
         self.replay_all(lsn, std::slice::from_ref(record));
     }
@@ -582,6 +546,43 @@ impl StateMachine for Coordinator {
 }
 
 impl Coordinator {
+    /// Updates the soft state for a decision's records before they are replayed, unless they are dropped as too large.
+    pub fn accept(&self, soft: &mut Soft, env: &Env, scope: &Scope, records: &[Record]) {
+        if let Some(meter) = scope.meter {
+            soft.meters.count(meter, records);
+        }
+        for record in records {
+            match record {
+                Record::GroupDeleted { group } => {
+                    streams::timers::clear_group(soft, group);
+                    soft.consumers.remove(group);
+                    soft.shares.remove(group);
+                    soft.notes.remove(group);
+                    classic::groups::unload(soft, group);
+                }
+                // A member has left, or has inherited the offsets of the static member that it replaces.
+                Record::StreamsGroupMemberMetadata { group, member, .. } => {
+                    streams::account_task_offsets(soft, env, group, member);
+                }
+                Record::ConsumerGroupTargetAssignmentMember { group, member, value: Some(target) }
+                    if !target.topic_partitions.is_empty() =>
+                {
+                    soft.presence.on_work_due(&(group.clone(), member.clone()));
+                }
+                Record::StreamsGroupTargetAssignmentMember { group, member, value: Some(target) }
+                    if !target.tasks.active.is_empty() =>
+                {
+                    soft.presence.on_work_due(&(group.clone(), member.clone()));
+                }
+                _ => {}
+            }
+        }
+        // The retention scan itself deletes the groups that it drains, so those groups need no tracking.
+        if !matches!(scope.meter, Some(Meter::OffsetExpirations)) {
+            soft.drained_groups.observe(self, env, records);
+        }
+    }
+
     /// Replays records of one LSN, in order.
     pub fn replay_all(&mut self, lsn: Lsn, mut records: &[Record]) {
         while let Some((record, rest)) = records.split_first() {

@@ -174,10 +174,6 @@ impl StateMachine for TransactionCoordinator {
         decision
     }
 
-    fn accept(&self, soft: &mut Soft, env: &Env, (): &(), records: &[Record]) {
-        self.arm_started(soft, env, records);
-    }
-
     fn replay(&mut self, lsn: Lsn, record: &Record) {
         match record {
             Record::ProducerIds { value } => {

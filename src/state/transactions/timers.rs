@@ -31,8 +31,8 @@ impl TransactionCoordinator {
         arm_expiration(soft, env);
     }
 
-    /// Arms the timeouts of the transactions that `records` start.
-    pub(super) fn arm_started(&self, soft: &mut Soft, env: &Env, records: &[Record]) {
+    /// Arms the timeouts of the transactions that `records` start, before they are replayed.
+    pub fn arm_started(&self, soft: &mut Soft, env: &Env, records: &[Record]) {
         for record in records {
             if let Record::TransactionalId { id, value: Some(txn) } = record
                 && txn.state == State::Ongoing

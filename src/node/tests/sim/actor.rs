@@ -5,16 +5,17 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use streamkeeper_base::types::{Authorizer, MetadataImage, Rng, TimestampMs, TopicPartition};
+use streamkeeper_base::types::{MetadataImage, Rng, TimestampMs, TopicPartition};
 use streamkeeper_batch::{BatchBuilder, BatchHeader, BatchMeta, NewRecord};
 use streamkeeper_cluster::partitions;
 use streamkeeper_protocol::Response;
-use streamkeeper_state::{ReplyTo, RequestContext};
+use streamkeeper_state::ReplyTo;
 
 use super::application::Application;
 use super::coverage::Coverage;
 use super::oracle::{Oracle, RecordTag};
 use super::traffic::Process;
+pub(super) use crate::testing::context;
 use crate::{ClusterReply, Input, Reply};
 
 /// The clients' retry back-off.
@@ -144,20 +145,6 @@ pub(super) trait Actor {
 
     /// Whether the client has finished its work since the faults stopped.
     fn is_finished(&self) -> bool;
-}
-
-pub(super) fn context<R>(to: ReplyTo, version: i16, request: R) -> RequestContext<R> {
-    RequestContext {
-        to,
-        version,
-        client_id: Arc::from("client"),
-        client_host: Arc::from("/127.0.0.1"),
-        authorizer: Authorizer::default(),
-        connection: None,
-        principal: None,
-        may_reset_offsets: false,
-        request,
-    }
 }
 
 pub(super) fn response(reply: Reply) -> Response {

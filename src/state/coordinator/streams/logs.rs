@@ -13,11 +13,8 @@ use crate::coordinator::{Coordinator, Soft};
 type OffsetsOf<'a> = &'a dyn Fn(&Env, TopicPartition) -> (Range<i64>, i64);
 
 /// The coordinator's [view](crate::StateMachine::View) of the logs.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 pub enum Logs<'a> {
-    /// The input needs no offsets.
-    #[default]
-    Unread,
     Local(OffsetsOf<'a>),
     /// The logs are in another cluster, from which the sender of the input has read these offsets.
     Remote(&'a TopicOffsets),
@@ -33,7 +30,6 @@ impl Logs<'_> {
         request: &StreamsGroupHeartbeatRequest,
     ) -> TopicOffsets {
         match self {
-            Self::Unread => TopicOffsets::default(),
             Self::Local(offsets_of) => {
                 coordinator.read_changelog_ends(soft, env, request, |partition| offsets_of(env, partition));
                 coordinator.read_topic_offsets(env, request, |partition| {

@@ -56,7 +56,7 @@ impl Fixture {
     }
 
     fn replay(&mut self, records: &[Record]) {
-        self.coordinator.accept(&mut self.soft, &self.env, &(), records);
+        self.coordinator.arm_started(&mut self.soft, &self.env, records);
         if !records.is_empty() {
             self.lsn = self.lsn.next();
         }
