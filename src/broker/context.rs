@@ -7,8 +7,8 @@ use streamkeeper_base::types::{Authorizer, Principal, TimestampMs};
 use streamkeeper_node::history::Requester;
 use streamkeeper_node::{Handle, next_connection_id};
 use streamkeeper_protocol::StrBytes;
-use streamkeeper_protocol::messages::{FetchRequest, MetadataRequest, MetadataResponse};
-use streamkeeper_state::{ConnectionId, ReplyTo, RequestContext};
+use streamkeeper_protocol::messages::{ApiVersionsRequest, FetchRequest, MetadataRequest, MetadataResponse};
+use streamkeeper_state::{Connection, ConnectionId, Library, ReplyTo, RequestContext};
 use tokio_util::sync::CancellationToken;
 
 use super::handlers::offset_commit::CommitHabits;
@@ -38,6 +38,8 @@ pub struct Context {
     pub client_id: Arc<str>,
     /// The client's address in Kafka's format: `/127.0.0.1`.
     pub client_host: Arc<str>,
+    /// Identifies the client across its connections. It covers the host, the principal and the client id.
+    pub client_hash: u64,
     /// The port of the client's end of the connection, or 0 if it is unknown.
     pub client_port: u16,
     /// The authenticated principal.
@@ -54,11 +56,11 @@ pub struct Context {
     pub(super) fetcher: Arc<Fetcher>,
     /// The connection's place in the queue for fetch memory.
     pub(super) waiting_since: Arc<WaitingSince>,
-    /// The client library, if it has named itself before its authentication.
-    pub(super) software_name: StrBytes,
+    /// The client library, if it has named itself.
+    pub software_name: StrBytes,
     /// Cancelled when the server stops.
     pub(super) stop: CancellationToken,
-    /// A child of `stop`, for a long poll that may have to end early.
+    /// A child of `stop`, for a long poll or a held heartbeat that may have to end early.
     pub(super) interrupt: Option<CancellationToken>,
 }
 
@@ -79,6 +81,7 @@ impl Context {
             window_bytes: usize::MAX,
             client_id: "".into(),
             client_host,
+            client_hash: 0,
             client_port: 0,
             principal: Principal::default(),
             connection: next_connection_id(),
@@ -104,9 +107,19 @@ impl Context {
         super::handlers::metadata::build_response(self, request).0
     }
 
-    /// Identifies the client across its connections.
-    pub fn client_hash(&self) -> u64 {
-        client_hash((&self.client_host, self.principal.as_str(), &self.client_id))
+    pub(super) fn update_client_hash(&mut self) {
+        self.client_hash = client_hash((&self.client_host, self.principal.as_str(), &self.client_id));
+    }
+
+    /// Notes what the client says about itself.
+    pub(super) fn set_software(&mut self, request: &ApiVersionsRequest) {
+        self.software_name = request.client_software_name.as_str().into();
+        self.used_for.set_software(&request.client_software_name, &request.client_software_version);
+    }
+
+    /// The client's library, if the coordinator may hold a response. Under a manual clock, a hold would never end.
+    pub(super) fn pipelining_library(&self) -> Option<Library> {
+        self.used_for.pipelining_library().filter(|_| !self.handle().has_manual_clock())
     }
 
     /// Records that this client is held up from now on, for `length`.
@@ -181,7 +194,10 @@ impl Context {
             client_id: Arc::clone(&self.client_id),
             client_host: Arc::clone(&self.client_host),
             authorizer: self.authorizer(),
-            connection: Some(self.used_for.connection(self.connection)),
+            connection: Some(Connection {
+                pipelining_library: self.pipelining_library(),
+                ..self.used_for.connection(self.connection, self.client_hash)
+            }),
             principal: Some(self.principal.clone()),
             may_reset_offsets: false,
             request,

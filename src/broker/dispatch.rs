@@ -15,9 +15,9 @@ use streamkeeper_state::transactions::Input as Transactions;
 use super::authorization::authorize;
 use super::context::Context;
 use super::handlers::{
-    alter_configs, alter_credentials, api_versions, cluster, delegation_tokens, delete_records, fetch,
-    find_coordinator, list_offsets, list_transactions, log_dirs, metadata, offset_commit, offset_for_leader_epoch,
-    produce, sasl, share, streams_heartbeat, transactions, unregister, update_features,
+    alter_configs, alter_credentials, api_versions, classic_heartbeat, cluster, delegation_tokens, delete_records,
+    fetch, find_coordinator, list_offsets, list_transactions, log_dirs, metadata, offset_commit,
+    offset_for_leader_epoch, produce, sasl, share, streams_heartbeat, transactions, unregister, update_features,
 };
 use super::unavailable::unavailable_response;
 
@@ -85,7 +85,7 @@ macro_rules! routes {
 /// stops.
 ///
 /// The frame is freed during the wait. `stub` keeps the fields that an error response needs.
-fn parked<T: Into<Response> + 'static>(
+pub(super) fn parked<T: Into<Response> + 'static>(
     context: &Context,
     stub: Request,
     pending: impl Future<Output = Result<Response, Unavailable>> + Send + 'static,
@@ -155,7 +155,7 @@ fn access_input(input: Access) -> Input {
 
 routes! {
     submitted {
-        Coordinator as Input::Coordinator: OffsetFetch, OffsetDelete, ListGroups, DeleteGroups, Heartbeat, LeaveGroup,
+        Coordinator as Input::Coordinator: OffsetFetch, OffsetDelete, ListGroups, DeleteGroups, LeaveGroup,
             ConsumerGroupHeartbeat, StreamsGroupTopologyDescriptionUpdate, DraftStreamsGroupHeartbeat,
             StreamsGroupInitialize, ShareGroupHeartbeat, AlterShareGroupOffsets, DeleteShareGroupOffsets;
         Access as access_input: CreateAcls, DeleteAcls, AlterClientQuotas;
@@ -164,6 +164,7 @@ routes! {
     }
     checked {
         OffsetCommit => offset_commit::submit;
+        Heartbeat => classic_heartbeat::submit;
         JoinGroup => join_group;
         SyncGroup => |context, request, slot| {
             let stub = Request::SyncGroup(Box::default());

@@ -44,8 +44,8 @@ pub trait ConnectionHook: Send + Sync {
     /// The broker will serve the connection.
     fn on_admitted(&self);
 
-    /// The client has authenticated, or need not. It may have named its library meanwhile.
-    fn on_authenticated(&self, software_name: &str);
+    /// The client has authenticated, or need not.
+    fn on_authenticated(&self);
 
     fn on_closed(&self, is_by_broker: bool);
 

@@ -286,6 +286,7 @@ impl Fixture {
             waiting_since: Arc::default(),
             fetcher: Arc::clone(&self.fetcher),
             client_host: "/127.0.0.1".into(),
+            client_hash: 0,
             client_port: 0,
             principal: streamkeeper_base::types::Principal::default(),
             stop: self.stop.clone(),
@@ -309,6 +310,12 @@ impl Fixture {
         let connection = Connection::new(server_end, Arc::clone(&self.shared), endpoint(), "/127.0.0.1".into(), stop);
         tokio::spawn(self.shared.offload.run(connection.run()));
         Client::over(client_end)
+    }
+}
+
+impl crate::authentication::ClientStream for DuplexStream {
+    fn socket(&self) -> Option<&tokio::net::TcpStream> {
+        None
     }
 }
 

@@ -8,7 +8,7 @@ use streamkeeper_protocol::{Request, Response, messages};
 use streamkeeper_runtime::close_notice::{CloseNotice, next_connection_id};
 use streamkeeper_runtime::standalone::Standalone;
 use streamkeeper_runtime::{Input, Unavailable};
-use streamkeeper_state::coordinator::{ClosedConnection, Input as Groups};
+use streamkeeper_state::coordinator::{ClosedConnection, ConnectionEvent, Input as Groups};
 use streamkeeper_state::metadata::{self, Input as Metadata};
 use streamkeeper_state::transactions::Input as Transactions;
 use streamkeeper_state::{Connection, ReplyTo, RequestContext};
@@ -39,8 +39,8 @@ impl Caller {
         let id = next_connection_id();
         // A caller stands for all of a client's connections, so its end is as sure a sign as that of a fetching one.
         let closed = ClosedConnection { id, client_hash: id.0, has_fetched: true, has_pending_heartbeat: false };
-        let notice = shared.notice(Groups::ConnectionClosed(closed));
-        let connection = Some((Connection { id, setup_ms: 0 }, notice));
+        let notice = shared.notice(Groups::Connection(ConnectionEvent::Closed(closed)));
+        let connection = Some((Connection::new(id, id.0), notice));
         Self { shared, client_id: client_id.into(), client_host: client_host.into(), connection }
     }
 

@@ -2,9 +2,10 @@
 
 use std::fs::File;
 use std::io;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
-use std::time::UNIX_EPOCH;
+use std::time::{Duration, UNIX_EPOCH};
 
 /// The precision of the boot time, which moves when the clock is adjusted.
 const BOOT_TIME_PRECISION_S: u64 = 10;
@@ -52,5 +53,13 @@ pub fn has_descendant_at_port(_ancestor: u32, _port: u16) -> Option<bool> {
 }
 
 pub fn notify_ready() -> Option<io::Error> {
+    None
+}
+
+pub fn probe_peer(_socket: &tokio::net::TcpStream) -> io::Result<()> {
+    Err(io::ErrorKind::Unsupported.into())
+}
+
+pub fn peer_silence(_local: SocketAddr, _peer: SocketAddr) -> Option<Duration> {
     None
 }

@@ -51,6 +51,21 @@ pub fn assigned_partitions(assignment: &Bytes) -> Option<BTreeMap<String, Vec<i3
     Some(partitions)
 }
 
+/// Whether an assignment lists any topic.
+#[must_use]
+pub fn assigns_topics(assignment: &[u8]) -> bool {
+    // The number of topics follows the version.
+    assignment.get(2..6).is_some_and(|count| count != [0; 4])
+}
+
+/// Decodes the process id from the subscription of a Kafka Streams thread.
+#[must_use]
+pub fn streams_process_id(subscription: &[u8]) -> Option<[u8; 16]> {
+    let subscription: ConsumerProtocolSubscription = decode(subscription, 0)?;
+    // Since Kafka Streams 2.0, the id follows two version numbers.
+    subscription.user_data?.get(8..)?.first_chunk().copied()
+}
+
 /// Decodes the topics of a member's subscription. Returns `None` if it is malformed.
 #[must_use]
 pub fn subscribed_topics(subscription: &[u8]) -> Option<Vec<String>> {

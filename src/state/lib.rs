@@ -162,6 +162,25 @@ pub struct Connection {
     /// The client's time from its first request on such a connection to its first response after authentication. 0 if
     /// it is unknown.
     pub setup_ms: i32,
+    /// Identifies the client across its connections.
+    pub client_hash: u64,
+    /// Set if a response may be held: the client does not wait for it, and its next request ends the hold.
+    pub pipelining_library: Option<Library>,
+}
+
+impl Connection {
+    /// The connection of a nearby client whose responses are never held.
+    pub const fn new(id: ConnectionId, client_hash: u64) -> Self {
+        Self { id, setup_ms: 0, client_hash, pipelining_library: None }
+    }
+}
+
+/// A client library that goes on working while a heartbeat is pending.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Library {
+    Java,
+    Librdkafka,
+    KafkaPython,
 }
 
 /// A request together with information about its sender.

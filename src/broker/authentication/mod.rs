@@ -21,8 +21,9 @@ use rustls::ServerConfig;
 use streamkeeper_base::memory::Share;
 use streamkeeper_security::Stream;
 use streamkeeper_security::tls::{self, ServerTls};
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncWrite, Join};
 use tokio::net::TcpStream;
+use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
@@ -57,12 +58,36 @@ pub(super) struct NewClient {
     pub(super) took_last_slot: bool,
 }
 
+/// The byte stream of a client's connection.
+pub(super) trait ClientStream: Stream {
+    /// The socket below any TLS.
+    fn socket(&self) -> Option<&TcpStream>;
+}
+
+impl ClientStream for TcpStream {
+    fn socket(&self) -> Option<&TcpStream> {
+        Some(self)
+    }
+}
+
+impl ClientStream for TlsStream<Join<ReadAhead<OwnedReadHalf>, OwnedWriteHalf>> {
+    fn socket(&self) -> Option<&TcpStream> {
+        Some(self.get_ref().0.writer().as_ref())
+    }
+}
+
+impl ClientStream for &mut dyn ClientStream {
+    fn socket(&self) -> Option<&TcpStream> {
+        (**self).socket()
+    }
+}
+
 /// Runs the TLS handshake and SASL authentication if the listener requires them, and stores the principal in `context`.
 pub(super) async fn authenticate(
     client: NewClient,
     security: &ListenerSecurity,
     context: &mut Context,
-) -> Result<(Box<dyn Stream>, Option<SaslSession>), CloseReason> {
+) -> Result<(Box<dyn ClientStream>, Option<SaslSession>), CloseReason> {
     let NewClient { stream, ip, took_last_slot } = client;
     if security.is_plaintext() {
         return Ok((Box::new(stream), None));
@@ -113,7 +138,7 @@ async fn accept_tls(
     tls: &ServerTls,
     sets_principal: bool,
     context: &mut Context,
-) -> Result<Box<dyn Stream>, CloseReason> {
+) -> Result<Box<dyn ClientStream>, CloseReason> {
     let metrics = &context.shared.metrics.authentication;
     let on_failure = |reason| {
         metrics.record("SSL", "failed");

@@ -119,7 +119,7 @@ fn start_request(
     FrameError::check(body.len(), UNRESERVED_FRAME_BYTES)?;
     let work = match Request::decode(api, header.version, body) {
         Ok(Request::ApiVersions(request)) => {
-            context.software_name = request.client_software_name.as_str().into();
+            context.set_software(&request);
             api_versions::handle(context, &request).erase()
         }
         Ok(_) | Err(WireError::UnsupportedVersion { .. }) => {

@@ -4,9 +4,9 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use streamkeeper_node::work::Work;
 use streamkeeper_protocol::{ApiKey, Request, WireError};
-use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::{Connection, Starting};
+use crate::authentication::ClientStream;
 use crate::close_reason::CloseReason;
 use crate::context::Context;
 use crate::hook::Intercepted;
@@ -16,7 +16,7 @@ pub(super) struct InterceptedRequest<'a, 'b, S> {
     pub(super) request: &'a mut Starting<'b>,
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin + Send> Intercepted for InterceptedRequest<'_, '_, S> {
+impl<S: ClientStream> Intercepted for InterceptedRequest<'_, '_, S> {
     fn api(&self) -> ApiKey {
         self.request.api
     }

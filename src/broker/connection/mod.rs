@@ -14,6 +14,7 @@
 //! The connection estimates the [`cost`] of each step of a request in advance. Long steps run on a blocking thread
 //! ([`offload`]).
 
+mod host_watch;
 mod intercepted;
 mod output;
 mod receiving;
@@ -36,14 +37,15 @@ use streamkeeper_platform::budget::{Flow, Pool, Purpose};
 use streamkeeper_protocol::apis::Header;
 use streamkeeper_protocol::errors::error_names;
 use streamkeeper_protocol::{ApiKey, Request, Response, WireError};
-use streamkeeper_state::coordinator;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
+use streamkeeper_state::coordinator::{self, ConnectionEvent};
+use tokio::io::AsyncReadExt;
 use tokio::time::{Instant, Sleep};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
+use self::host_watch::HostWatch;
 use self::output::Output;
 use super::admission::{Admission, Blocked, PATIENCE, RequestMemory, ReserveMode, UNRESERVED_FRAME_BYTES};
-use super::authentication::SaslSession;
+use super::authentication::{ClientStream, SaslSession};
 use super::close_reason::CloseReason;
 use super::context::Context;
 use super::cost::{self, PRODUCE_COPIES, RequestCost};
@@ -82,7 +84,7 @@ struct InFlight {
     work: Work,
     /// Whether the request or its response has so many items that every remaining step is long work.
     is_long: bool,
-    /// Ends the request's long poll, if that may have to end early.
+    /// Ends the request's long poll or hold, if that may have to end early.
     interrupt: Option<CancellationToken>,
     /// When the next request may start if `interrupt` is cancelled. Set only for a long poll that holds request memory.
     next_start: Option<Instant>,
@@ -150,7 +152,9 @@ pub(super) struct Connection<S> {
     hook: Option<Arc<dyn ConnectionHook>>,
     stream: S,
     context: Context,
-    client_hash: u64,
+    /// Set from a remote member's first request until its first fetch. A paused process leaves a fetch response unread,
+    /// which makes TCP probe less and less often.
+    host_watch: Option<HostWatch>,
     /// `None` on a listener without SASL.
     sasl: Option<SaslSession>,
     frames: FrameBuffer,
@@ -173,9 +177,10 @@ pub(super) struct Connection<S> {
     registration: Registration,
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
+impl<S: ClientStream> Connection<S> {
     /// Creates the connection for a client that has passed authentication, if the listener requires any.
-    pub(super) fn of(stream: S, context: Context, sasl: Option<SaslSession>) -> Self {
+    pub(super) fn of(stream: S, mut context: Context, sasl: Option<SaslSession>) -> Self {
+        context.update_client_hash();
         let shared = &context.shared;
         let stop = context.stop.clone();
         let config = shared.handle.config();
@@ -188,7 +193,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
         Self {
             hook: None,
             stream,
-            client_hash: context.client_hash(),
+            host_watch: None,
             context,
             sasl,
             frames: FrameBuffer::new(frame_bytes_max),
@@ -211,7 +216,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
 
     pub(super) fn with_hook(self, hook: Option<Arc<dyn ConnectionHook>>) -> Self {
         if let Some(hook) = &hook {
-            hook.on_authenticated(&self.context.software_name);
+            hook.on_authenticated();
         }
         Self { hook, ..self }
     }
@@ -255,9 +260,25 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
 
     fn report_close(&self) {
         let pending = self.in_flight.iter().map(|request| request.api);
-        if let Some(closed) = self.context.used_for.closed(self.context.connection, self.client_hash, pending) {
-            let input = move || Input::Coordinator(coordinator::Input::ConnectionClosed(closed));
-            drop(CloseNotice::new(self.context.handle(), &self.context.stop, input));
+        if let Some(closed) = self.context.used_for.closed(self.context.connection, self.context.client_hash, pending) {
+            self.report(closed);
+        }
+    }
+
+    fn report(&self, event: ConnectionEvent) {
+        let input = move || Input::Coordinator(coordinator::Input::Connection(event));
+        drop(CloseNotice::new(self.context.handle(), &self.context.stop, input));
+    }
+
+    /// Notes that the connection carries a request of this API.
+    fn note_use(&mut self, api: ApiKey) {
+        self.context.commit_habits.add(api, self.last_activity);
+        let had_member = self.context.used_for.has_member;
+        self.context.used_for.add(api, self.context.shared.handle.now());
+        if self.context.used_for.has_fetched {
+            self.host_watch = None;
+        } else if self.context.used_for.has_member && !had_member {
+            self.host_watch = self.stream.socket().and_then(|socket| HostWatch::start(self.context.connection, socket));
         }
     }
 
@@ -272,6 +293,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
                     self.context.shared.metrics.requests.record_received(bytes);
                     offload::spend(bytes);
                     self.last_activity = Instant::now();
+                    if let Some(watch) = &mut self.host_watch {
+                        watch.heard_at = self.last_activity;
+                    }
                 }
                 Event::ResponsesReady => {
                     if let Err(reason) = self.write().await {
@@ -334,8 +358,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
                 return Ok(());
             }
         };
+        self.make_way_for(&prefix);
         if !self.may_start(&prefix) {
-            self.make_way_for(&prefix);
             return Err(Blocked::ByEarlierRequests);
         }
 
@@ -362,7 +386,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
         let has_new_client_id = self.context.set_client_id(header.client_id.as_ref());
         if has_new_client_id {
             self.registration.set_client_id(&self.context.client_id);
-            self.client_hash = self.context.client_hash();
+            self.context.update_client_hash();
         }
         let api = header.api.ok_or(WireError::UnknownApi(header.api_key))?;
 
@@ -383,7 +407,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
     }
 
     const fn flow(&self, api_key: i16) -> Flow {
-        Flow { client: self.client_hash, api_key }
+        Flow { client: self.context.client_hash, api_key }
     }
 
     fn reserve_mode(&self) -> ReserveMode {
@@ -408,10 +432,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
         self.in_flight.len() < IN_FLIGHT_MAX && !is_exclusive && !may_be_slow
     }
 
-    /// Ends a long poll if the hook does not let the next request wait for it.
+    /// Ends the hold on a heartbeat, or a long poll if the hook does not let the next request wait for it.
     fn make_way_for(&self, next: &FramePrefix) {
-        if let Some(InFlight { interrupt: Some(interrupt), .. }) = self.in_flight.back()
-            && self.context.shared.hook.as_ref().is_some_and(|hook| hook.is_urgent(next.api_key))
+        if let Some(InFlight { api, interrupt: Some(interrupt), .. }) = self.in_flight.back()
+            && (*api == ApiKey::Heartbeat
+                || self.context.shared.hook.as_ref().is_some_and(|hook| hook.is_urgent(next.api_key)))
         {
             interrupt.cancel();
         }
@@ -421,8 +446,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
         let Received { api, header, mut body, cost: RequestCost { frame_bytes, elements, .. } } = received;
         self.context.version = header.version;
         self.context.frame_bytes = frame_bytes;
-        self.context.commit_habits.add(api, self.last_activity);
-        self.context.used_for.add(api, self.context.handle().now());
+        self.note_use(api);
         if api == ApiKey::SaslHandshake && self.sasl.is_none() {
             self.context.log_rejection(rejection_log::SASL_NOT_ENABLED);
         }
@@ -437,7 +461,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
         let may_end_early = is_fetch
             && (memory.request.is_some()
                 || self.context.shared.hook.as_ref().is_some_and(|hook| hook.may_end_long_polls()));
-        self.context.interrupt = may_end_early.then(|| self.context.stop.child_token());
+        let may_be_held = api == ApiKey::Heartbeat && self.context.pipelining_library().is_some();
+        self.context.interrupt = (may_end_early || may_be_held).then(|| self.context.stop.child_token());
         let items_cost = cost::of_items(elements);
         let cost = items_cost.max(cost::of_frame(api.code(), frame_bytes));
         let is_long = items_cost > LONG_COST;
@@ -451,7 +476,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
         let Starting { is_long, observer, .. } = request;
         let interrupt = self.context.interrupt.take();
         let mut next_start = None;
-        if let Some(interrupt) = &interrupt
+        if let Some(interrupt) = interrupt.as_ref().filter(|_| is_fetch)
             && let Some(reservation) = &memory.request
         {
             work = interrupted_by_contention(work, interrupt.clone(), reservation.pool().clone());
@@ -571,6 +596,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
     ) -> Result<Work, WireError> {
         let busy = self.throttle.busy.start();
         let decoded = decode()?;
+        if let Request::ApiVersions(request) = &decoded {
+            self.context.set_software(request);
+        }
         let cost = cost::of_state(&self.context, &decoded);
         // The wait for a thread does not count against the client's quota.
         drop(busy);
@@ -627,6 +655,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
                 Ok(bytes) => Event::BytesRead(bytes),
                 Err(error) => Event::Close(CloseReason::Io(error)),
             });
+        }
+        while let Some(Poll::Ready(event)) = self.host_watch.as_mut().map(|watch| watch.poll_change(context)) {
+            self.report(event);
         }
         if !self.is_stopping && self.stop.as_mut().poll(context).is_ready() {
             return Poll::Ready(Event::Stop);
@@ -685,6 +716,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
             Ok(Outcome::Unavailable(_)) => return self.abort(CloseReason::Rejected("the runtime did not reply")),
             Err(error) => return self.abort(CloseReason::Wire(error)),
         };
+        // The latency of a heartbeat would show its hold.
+        if request.api == ApiKey::Heartbeat && request.interrupt.is_some() {
+            request.timer = RequestMetrics::start(request.api.name(), request.api as usize);
+        }
         self.record_metrics(request, Some(&response));
         let version = api_versions::response_version(&response, request.version);
         if let Err(error) = self.output.push(&response, version, request.correlation_id, reservation) {

@@ -6,11 +6,12 @@
 
 use std::io;
 
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
+use tokio::io::AsyncReadExt;
 use tokio::time::Instant;
 
 use super::Connection;
 use crate::admission::{Blocked, ReserveMode, UNRESERVED_FRAME_BYTES};
+use crate::authentication::ClientStream;
 use crate::cost::RequestCost;
 use crate::frames::FramePrefix;
 use crate::{offload, spool};
@@ -18,7 +19,7 @@ use crate::{offload, spool};
 /// The largest spooled frame that is read without a reservation, by one of a few threads.
 const PREVIEW_BYTES_MAX: usize = 1024 * 1024;
 
-impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
+impl<S: ClientStream> Connection<S> {
     /// Makes room for more of a frame that is not completely in memory.
     pub(super) async fn make_room(&mut self, prefix: &FramePrefix) -> Result<(), Blocked> {
         self.last_activity = Instant::now();

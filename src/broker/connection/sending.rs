@@ -12,10 +12,10 @@ use std::time::Duration;
 
 use futures_util::future::select_all;
 use streamkeeper_platform::budget::{Pool, Purpose, Reservation};
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::{Connection, PATIENCE};
+use crate::authentication::ClientStream;
 use crate::close_reason::CloseReason;
 
 /// A client must read its responses within this time plus their transfer time at [`BYTES_PER_SECOND_MIN`].
@@ -31,7 +31,7 @@ pub(super) const WINDOW_BYTES_MIN: usize = 256 * 1024;
 /// While the spool is in use, a fetch response may take at most its free space divided by this.
 const SPOOL_SHARE_DIVISOR: usize = 16;
 
-impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
+impl<S: ClientStream> Connection<S> {
     /// Writes the encoded responses.
     pub(super) async fn write(&mut self) -> Result<(), CloseReason> {
         if self.output.len() > 0 {

@@ -3,6 +3,7 @@
 pub(super) mod alter_configs;
 pub(super) mod alter_credentials;
 pub(super) mod api_versions;
+pub(super) mod classic_heartbeat;
 pub(super) mod cluster;
 pub(super) mod delegation_tokens;
 pub(super) mod delete_records;

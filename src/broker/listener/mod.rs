@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 pub use self::socket::ListenSocket;
-use super::authentication::{self, ListenerSecurity, NewClient};
+use super::authentication::{self, ClientStream, ListenerSecurity, NewClient};
 use super::connection::Connection;
 use super::context::Context;
 use super::hook::{ConnectionHook, Hook};
@@ -271,7 +271,8 @@ async fn serve_connection(
     let reason = match authenticated {
         Ok((mut stream, session)) => {
             let serving = shared.offload.run(async move {
-                let close_reason = Connection::of(&mut stream, context, session).with_hook(hook).run().await;
+                let close_reason =
+                    Connection::of(&mut *stream as &mut dyn ClientStream, context, session).with_hook(hook).run().await;
                 // Send the TLS `close_notify`, if that does not block.
                 let _ = stream.shutdown().now_or_never();
                 close_reason

@@ -67,6 +67,7 @@ fn has_lost_member(history: &History) -> bool {
         match cause {
             Cause::SessionTimedOut(_)
             | Cause::Disconnected(_)
+            | Cause::Unreachable(_)
             | Cause::FenceInjected(_)
             | Cause::RevocationTimedOut(_)
             | Cause::MissedRebalance(_) => return true,

@@ -138,12 +138,16 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Tells the coordinator that the client has closed the connection. Only the upstream cluster knows its principal.
+    /// Tells the coordinator that the client has closed the connection.
     pub(super) async fn report_close(&mut self) {
-        let client_hash = client_hash((&self.client_host, &self.client_id));
-        if let Some(closed) = self.used_for.closed(self.connection, client_hash, []) {
-            self.gateway.coordinator.notify(Input::Coordinator(Groups::ConnectionClosed(closed))).await;
+        if let Some(closed) = self.used_for.closed(self.connection, self.client_hash(), []) {
+            self.gateway.coordinator.notify(Input::Coordinator(Groups::Connection(closed))).await;
         }
+    }
+
+    /// Only the upstream cluster knows the client's principal.
+    fn client_hash(&self) -> u64 {
+        client_hash((&self.client_host, &self.client_id))
     }
 
     /// Sends a request on the client's broker connection, so it runs with the client's permissions.
@@ -176,7 +180,7 @@ impl<'a> Session<'a> {
             client_id,
             client_host,
             authorizer: Authorizer::default(),
-            connection: Some(self.used_for.connection(self.connection)),
+            connection: Some(self.used_for.connection(self.connection, self.client_hash())),
             principal: None,
             may_reset_offsets: false,
             request,

@@ -14,6 +14,7 @@ use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 
 pub use streamkeeper_base::host::memory_ulimit;
 
+pub use super::linux_peers::{peer_silence, probe_peer};
 pub use super::linux_sockets::has_descendant_at_port;
 use crate::Usage;
 

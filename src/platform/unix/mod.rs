@@ -2,6 +2,8 @@
 
 pub mod fs;
 #[cfg(target_os = "linux")]
+mod linux_peers;
+#[cfg(target_os = "linux")]
 mod linux_sockets;
 pub mod permissions;
 pub mod process;

@@ -94,7 +94,7 @@ fn grows_data<X: Extension>(input: &Input<X>) -> bool {
                 DeleteShareGroupOffsets StreamsGroupHeartbeat StreamsGroupJoin StreamsGroupTopologyDescriptionUpdate
                 DraftStreamsGroupHeartbeat StreamsGroupInitialize OffsetFetch OffsetDelete Describe ListGroups
                 DeleteGroups Expired InternalTopicsCreated AssignmentComputed ResetSessions RegexScan TopicsDeleted JoinAbandoned
-                ConnectionClosed
+                Connection
             } => false,
         },
     }

@@ -162,6 +162,7 @@ fn describe(cause: &Cause) -> Option<(Option<&MemberId>, &'static str)> {
         Cause::LeftTemporarily(member) => (Some(member), "static member left temporarily"),
         Cause::SessionTimedOut(member) => (Some(member), "member removed: its session timeout expired"),
         Cause::Disconnected(member) => (Some(member), "member removed: its client closed its connections"),
+        Cause::Unreachable(member) => (Some(member), "member removed: its host stopped answering"),
         Cause::Replaced(member) => (Some(member), "member removed: its instance has restarted"),
         Cause::FenceInjected(member) => (Some(member), "member removed by an injected fault"),
         Cause::RevocationTimedOut(member) | Cause::MissedRebalance(member) => {

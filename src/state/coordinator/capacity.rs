@@ -102,7 +102,7 @@ pub(super) fn reject_if_full(
         any_of! { Input:
             SyncGroup Heartbeat LeaveGroup DeleteShareGroupOffsets StreamsGroupTopologyDescriptionUpdate
             StreamsGroupInitialize OffsetFetch OffsetDelete Describe ListGroups DeleteGroups Expired
-            InternalTopicsCreated AssignmentComputed ResetSessions RegexScan TopicsDeleted JoinAbandoned ConnectionClosed
+            InternalTopicsCreated AssignmentComputed ResetSessions RegexScan TopicsDeleted JoinAbandoned Connection
         } => return None,
     };
     Some(Decision::reply(to, response, coordinator.last_lsn))

@@ -65,11 +65,13 @@ impl Meter {
             Input::OffsetCommit(_) | Input::TxnOffsetCommit(..) => Some(Self::OffsetCommits),
             Input::Expired(TimerKey::OffsetRetention) => Some(Self::OffsetExpirations),
             Input::OffsetDelete(_) => Some(Self::OffsetDeletions),
-            Input::Expired(any_of! { TimerKey: Session Rebalance StreamsInitialRebalance ClassicJoin ClassicSync })
+            Input::Expired(
+                any_of! { TimerKey: Session Rebalance StreamsInitialRebalance ClassicJoin ClassicSync ClassicHold Grace },
+            )
             | any_of! { Input:
                 JoinGroup Heartbeat LeaveGroup AlterShareGroupOffsets DeleteShareGroupOffsets
                 StreamsGroupTopologyDescriptionUpdate OffsetFetch Describe ListGroups DeleteGroups
-                InternalTopicsCreated ResetSessions RegexScan TopicsDeleted JoinAbandoned ConnectionClosed
+                InternalTopicsCreated ResetSessions RegexScan TopicsDeleted JoinAbandoned Connection
             } => None,
         }
     }

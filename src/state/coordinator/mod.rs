@@ -55,7 +55,7 @@ pub(crate) use error::GroupError;
 pub use explain::{Details, GroupDescription};
 pub(crate) use group::GroupKind;
 pub use group::{Group, GroupLabel, GroupType};
-pub use members::presence::ClosedConnection;
+pub use members::presence::{ClosedConnection, ConnectionEvent};
 use meters::Meter;
 pub use meters::Meters;
 pub use offload::{AssignmentTask, Computed, TaskInput};
@@ -264,6 +264,11 @@ pub enum TimerKey {
     ClassicJoin(GroupId),
     /// The deadline for the members of a classic group to send `SyncGroup`.
     ClassicSync(GroupId),
+    /// The end of a hold on a classic member's `Heartbeat` or `SyncGroup`. A connection submits it early when a further
+    /// request arrives.
+    ClassicHold(GroupId, MemberId),
+    /// The next time at which a disconnected member of a group may be removed.
+    Grace(GroupId),
     /// The periodic scan for expired offsets and groups.
     OffsetRetention,
 }
@@ -278,8 +283,8 @@ pub enum Input {
     JoinGroup(RequestContext<JoinGroupRequest>),
     /// The connection of a parked `JoinGroup` has closed.
     JoinAbandoned(GroupId, ReplyTo),
-    /// A client has closed a connection that it used for heartbeats, fetches or transactional commits.
-    ConnectionClosed(ClosedConnection),
+    /// News of a connection that a client has used as a member, for fetches or for transactional commits.
+    Connection(ConnectionEvent),
     /// Submits (as the leader) or fetches the assignment of a classic group.
     SyncGroup(RequestContext<SyncGroupRequest>),
     /// A heartbeat from a member of a classic group.
@@ -382,7 +387,7 @@ impl Input {
             | Self::DeleteGroups(_)
             | Self::OffsetFetch(_)
             | Self::JoinAbandoned(..)
-            | Self::ConnectionClosed(_)
+            | Self::Connection(_)
             | Self::RegexScan
             | Self::TopicsDeleted { .. } => None,
         }
@@ -409,7 +414,7 @@ impl Input {
                 | Self::ConsumerGroupHeartbeat(_)
                 | Self::ShareGroupHeartbeat(_)
                 | Self::OffsetFetch(_)
-                | Self::ConnectionClosed(_)
+                | Self::Connection(_)
         )
     }
 }
@@ -564,16 +569,6 @@ impl Coordinator {
                 Record::StreamsGroupMemberMetadata { group, member, .. } => {
                     streams::account_task_offsets(soft, env, group, member);
                 }
-                Record::ConsumerGroupTargetAssignmentMember { group, member, value: Some(target) }
-                    if !target.topic_partitions.is_empty() =>
-                {
-                    soft.presence.on_work_due(&(group.clone(), member.clone()));
-                }
-                Record::StreamsGroupTargetAssignmentMember { group, member, value: Some(target) }
-                    if !target.tasks.active.is_empty() =>
-                {
-                    soft.presence.on_work_due(&(group.clone(), member.clone()));
-                }
                 _ => {}
             }
         }
@@ -637,8 +632,8 @@ impl Coordinator {
                 soft.classic.abandon_join(group_id, to);
                 Decision::empty()
             }
-            Input::ConnectionClosed(connection) => {
-                soft.presence.on_closed(env, connection);
+            Input::Connection(event) => {
+                soft.presence.on_event(&mut soft.timers, env, event);
                 Decision::empty()
             }
             Input::SyncGroup(context) => convert::sync_group(self, soft, env, &context),
@@ -698,8 +693,12 @@ impl Coordinator {
             },
             TimerKey::StreamsInitialRebalance(group) => streams::timers::initial_delay_expired(self, soft, env, group),
             TimerKey::StreamsHeldJoin(group, member) => streams::held_joins::release(self, soft, env, group, member),
-            TimerKey::ClassicJoin(group) | TimerKey::ClassicSync(group) => {
+            TimerKey::ClassicJoin(group) | TimerKey::ClassicSync(group) | TimerKey::ClassicHold(group, _) => {
                 classic::timers::expired(self, soft, env, group, key)
+            }
+            TimerKey::Grace(group) => {
+                soft.presence.on_grace_over(&mut soft.timers, env, group);
+                Decision::empty()
             }
             TimerKey::OffsetRetention => offsets::expiry::decide(self, soft, env),
         }
@@ -750,7 +749,9 @@ impl TimerKey {
             | Self::StreamsInitialRebalance(group)
             | Self::StreamsHeldJoin(group, _)
             | Self::ClassicJoin(group)
-            | Self::ClassicSync(group) => Some(group),
+            | Self::ClassicSync(group)
+            | Self::ClassicHold(group, _)
+            | Self::Grace(group) => Some(group),
             Self::OffsetRetention => None,
         }
     }

@@ -20,7 +20,7 @@ use super::harness::{Harness, config};
 use super::members::history::Cause;
 use super::members::pace;
 use super::streams::test_support::parse_topology;
-use super::{ClosedConnection, Effect, GroupType, Input};
+use super::{ClosedConnection, ConnectionEvent, Effect, GroupType, Input};
 use crate::{Connection, ConnectionId};
 
 const TYPES: [GroupType; 3] = [Consumer, Share, Streams];
@@ -95,7 +95,7 @@ impl Group {
         let client_hash = process.bytes().map(u64::from).sum();
         let closed =
             ClosedConnection { id: ConnectionId(connection), client_hash, has_fetched, has_pending_heartbeat: false };
-        self.harness.input(Input::ConnectionClosed(closed));
+        self.harness.input(Input::Connection(ConnectionEvent::Closed(closed)));
     }
 
     fn close_heartbeats(&mut self, id: &str) {
@@ -112,6 +112,18 @@ impl Group {
     fn kill(&mut self, id: &str) {
         self.close_heartbeats(id);
         self.close_fetches(self.clients[id].process);
+    }
+
+    /// Runs until the broker has noticed that the hosts of these members are silent.
+    fn silence<const N: usize>(&mut self, ids: [&str; N]) {
+        for id in ids {
+            self.client(id).next_heartbeat = None;
+        }
+        self.run(4_000);
+        for id in ids {
+            let connection = ConnectionId(self.client(id).connection);
+            self.harness.input(Input::Connection(ConnectionEvent::Silent(connection, 4_000)));
+        }
     }
 
     fn run(&mut self, ms: i64) {
@@ -168,7 +180,8 @@ impl Group {
         let is_join = client.epoch == 0;
         let owned: Vec<i32> = client.owned.iter().copied().collect();
         let harness = &mut self.harness;
-        harness.connection = Some(Connection { id: ConnectionId(client.connection), setup_ms: client.setup_ms });
+        harness.connection =
+            Some(Connection { setup_ms: client.setup_ms, ..Connection::new(ConnectionId(client.connection), 0) });
         client.process.clone_into(&mut harness.client_id);
         macro_rules! call {
             ($api:ident, $request:ident { $($field:ident: $value:expr),* $(,)? }, |$response:ident| $assigned:expr) => {{
@@ -236,7 +249,7 @@ impl Group {
             topics: vec![message!(TxnOffsetCommitRequestTopic { name: "in".into(), partitions: vec![partition] })],
         });
         self.last_connection += 1;
-        self.harness.connection = Some(Connection { id: ConnectionId(self.last_connection), setup_ms: 0 });
+        self.harness.connection = Some(Connection::new(ConnectionId(self.last_connection), 0));
         let (response, _) = self.harness.call(4, request, |context| Input::TxnOffsetCommit(context, None));
         let Response::TxnOffsetCommit(response) = response else { panic!("{response:?}") };
         (ErrorCode::from_code(response.topics[0].partitions[0].error_code).unwrap(), self.last_connection)
@@ -312,7 +325,7 @@ fn member_that_gives_up_on_a_heartbeat_gets_the_nominal_interval_for_five_minute
     let mut group = Group::of_two(Consumer, &[]);
     let id = ConnectionId(group.client("b").connection);
     let closed = ClosedConnection { id, client_hash: 0, has_fetched: false, has_pending_heartbeat: true };
-    group.harness.input(Input::ConnectionClosed(closed));
+    group.harness.input(Input::Connection(ConnectionEvent::Closed(closed)));
     // The broker is still slow.
     group.move_away("b", 2_000);
     group.run(299_000);
@@ -394,8 +407,8 @@ fn killed_member_is_removed_after_three_seconds() {
 }
 
 #[test]
-fn fetching_connection_must_close_within_a_second_and_belong_to_the_same_client() {
-    for (process, gap_ms, is_removed) in
+fn member_gets_ten_seconds_unless_its_client_closes_a_fetching_connection_within_a_second() {
+    for (process, gap_ms, is_confirmed) in
         [("b", -900, true), ("b", 900, true), ("b", -1_100, false), ("b", 1_100, false), ("other", 0, false)]
     {
         let mut group = Group::of_two(Consumer, &[]);
@@ -408,8 +421,9 @@ fn fetching_connection_must_close_within_a_second_and_belong_to_the_same_client(
             group.run(gap_ms);
             group.close_fetches(process);
         }
-        group.run(40_000);
-        assert_eq!(group.members().len(), if is_removed { 1 } else { 2 }, "{process} {gap_ms}");
+        let ms = gap_ms.max(0) + group.ms_until("a", 4);
+        let expected_ms = if is_confirmed { 3_000 } else { 10_000 };
+        assert!((expected_ms..=expected_ms + 200).contains(&ms), "{process} {gap_ms}: {ms}");
     }
 }
 
@@ -467,6 +481,66 @@ fn switch_or_a_configured_session_timeout_keeps_the_whole_session() {
             assert!(group.ms_until("a", 4) > 44_000, "{group_type:?} {setting:?}");
             assert!(group.causes().contains(&Cause::SessionTimedOut("b".into())));
             assert_eq!(group.reconnect("b"), ErrorCode::UnknownMemberId);
+        }
+    }
+}
+
+#[test]
+fn member_is_removed_after_its_host_has_been_silent_for_ten_seconds() {
+    for group_type in TYPES {
+        let mut group = Group::of_two(group_type, &[]);
+        group.silence(["b"]);
+        assert_eq!(group.ms_until("a", 4), 6_100, "{group_type:?}");
+        assert!(group.causes().contains(&Cause::Unreachable("b".into())));
+        assert_eq!(group.heartbeat("b"), ErrorCode::FencedMemberEpoch);
+    }
+}
+
+#[test]
+fn paused_member_stays_if_its_host_answers_again() {
+    let mut group = Group::of_two(Consumer, &[]);
+    group.silence(["b"]);
+    group.run(5_000);
+    let id = ConnectionId(group.client("b").connection);
+    group.harness.input(Input::Connection(ConnectionEvent::Resumed(id)));
+    group.run(30_000);
+    assert_eq!(group.members(), ["a", "b"]);
+}
+
+#[test]
+fn outage_of_the_brokers_network_removes_none() {
+    let mut group = Group::of_two(Consumer, &[]);
+    group.silence(["a", "b"]);
+    group.run(10_000);
+    assert_eq!(group.heartbeat("a"), ErrorCode::None);
+    group.run(20_000);
+    assert_eq!(group.heartbeat("b"), ErrorCode::None);
+}
+
+#[test]
+fn transaction_of_a_lost_host_is_aborted() {
+    let mut group = Group::of_two(Streams, &[]);
+    assert_eq!(group.commit("b").0, ErrorCode::None);
+    group.silence(["b"]);
+    group.ms_until("a", 4);
+    assert!(matches!(&group.harness.effects[..], [Effect::AbortTransaction { id, .. }] if id.as_str() == "txn"));
+}
+
+#[test]
+fn member_that_died_before_a_restart_of_the_broker_is_replaced_at_once() {
+    for (group_type, instance_id) in [(Consumer, Some("one")), (Streams, Some("one")), (Streams, None)] {
+        let mut group = Group::new(group_type, &[], 4);
+        assert_eq!(group.join_as("a", "p", instance_id), ErrorCode::None);
+        group.run(1_000);
+        group.clients.clear();
+        group.harness.restart();
+        assert_eq!(group.join_as("b", "p", instance_id), ErrorCode::None);
+        assert_eq!((group.members(), group.counts(["b"])), (vec!["b"], [4]), "{group_type:?}");
+
+        if instance_id.is_some() {
+            group.harness.restart();
+            assert_eq!(group.reconnect("b"), ErrorCode::None);
+            assert_eq!(group.join_as("twin", "p", instance_id), ErrorCode::UnreleasedInstanceId);
         }
     }
 }
@@ -541,7 +615,7 @@ fn dead_member_that_never_fetched_does_not_hold_up_work() {
         assert_eq!(group.counts(["a", "b", "c"]), [1, 0, 0]);
         group.close_heartbeats("b");
         group.run(10_000);
-        assert_eq!(group.members().len(), 3, "nothing waits for it yet");
+        assert_eq!(group.members(), ["a", "c"]);
         group.kill("a");
         assert!(group.ms_until("c", 1) < 5_000, "{group_type:?} {assignor}");
     }

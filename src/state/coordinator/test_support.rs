@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use streamkeeper_base::types::{GroupId, MemberId, MetadataImage, TimestampMs};
 
+use super::members::history::Cause;
 use super::streams::StreamsGroup;
 use super::{
     ClassicGroupState, ConsumerGroupState, Coordinator, GroupCounts, GroupKind, GroupLabel, GroupType, Soft, TimerKey,
@@ -93,6 +94,16 @@ impl Soft {
     /// Whether a classic group has advanced beyond `generation`.
     pub fn is_past_generation(&self, group: &str, generation: i32) -> bool {
         self.classic.get(group).is_some_and(|group| generation < group.generation())
+    }
+
+    /// The causes of the decisions that a classic or consumer group has made at this time.
+    pub fn causes_at(&self, group: &str, now: TimestampMs) -> impl Iterator<Item = &Cause> {
+        let histories =
+            self.classic.history(group).into_iter().chain(self.consumers.get(group).map(|group| &group.history));
+        histories
+            .flat_map(|history| &history.decisions)
+            .filter(move |entry| entry.at == now)
+            .flat_map(|entry| &entry.causes)
     }
 
     /// The members whose sessions have expired by `now`.

@@ -6,7 +6,6 @@ use std::task::{self, Poll};
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use parking_lot::Mutex;
 use streamkeeper_broker::Endpoint;
 use streamkeeper_broker::ListenSocket;
 use streamkeeper_broker::hook::{Accepted, ConnectionHook, CutOff, Hook, Intercepted, OutcomeObserver};
@@ -57,7 +56,6 @@ struct Connection {
     caller: Option<Caller>,
     /// Counts the connection as one of that application.
     open: OnceLock<TaskTrackerToken>,
-    software: Mutex<Software>,
 }
 
 impl ConnectionHook for Connection {
@@ -67,8 +65,7 @@ impl ConnectionHook for Connection {
         }
     }
 
-    fn on_authenticated(&self, software_name: &str) {
-        *self.software.lock() = Software::of(software_name);
+    fn on_authenticated(&self) {
         if let Some(observed) = ObservedConnection::open(&self.faults) {
             self.observed.get_or_init(|| observed);
         }
@@ -98,8 +95,8 @@ impl ConnectionHook for Connection {
 
 impl Connection {
     fn hook(faults: Arc<Faults>, caller: Option<Caller>) -> Arc<dyn ConnectionHook> {
-        let (observed, life, open, software) = Default::default();
-        Arc::new(Self { faults, observed, life, caller, open, software })
+        let (observed, life, open) = Default::default();
+        Arc::new(Self { faults, observed, life, caller, open })
     }
 
     async fn start_under_test(
@@ -107,11 +104,6 @@ impl Connection {
         request: &mut dyn Intercepted,
     ) -> Result<(Work, Option<OutcomeObserver>), WireError> {
         let api = request.api();
-        if api == ApiKey::ApiVersions
-            && let Request::ApiVersions(request) = request.decode()?
-        {
-            *self.software.lock() = Software::of(&request.client_software_name);
-        }
         let context = self.context_of(request);
         let observed = self.observed.get().map(|connection| connection.begin(&context, api, || request.decode()));
         let mut observed = observed.transpose()?;
@@ -147,11 +139,11 @@ impl Connection {
             client_id: Arc::clone(&context.client_id),
             client_host: Arc::clone(&context.client_host),
             client_port: context.client_port,
-            client_hash: context.client_hash(),
+            client_hash: context.client_hash,
             port: context.endpoint.port,
             connection: Arc::clone(&self.life),
             caller: self.caller.clone(),
-            software: *self.software.lock(),
+            software: Software::of(&context.software_name),
         }
     }
 

@@ -1,4 +1,4 @@
-//! The timing settings of consumer, share and streams groups. The coordinator may shorten a default, but not a value that
+//! The timing settings of groups. The coordinator may shorten a default, but not a value that
 //! the user has set, or an interval whose minimum the user has set.
 
 use super::{Config, GroupConfig};
@@ -95,6 +95,15 @@ impl NamedOfType {
             heartbeat_interval: Period::new(heartbeat_ms, DEFAULT_HEARTBEAT_INTERVAL_MS, self.heartbeat_interval),
             assignment_interval: Period::new(assignment_ms, DEFAULT_ASSIGNMENT_INTERVAL_MS, self.assignment_interval),
         }
+    }
+}
+
+#[doc(hidden)]
+impl Config {
+    #[must_use]
+    pub fn classic_initial_delay(&self) -> Period {
+        let is_named = self.explicit.contains_key("group.initial.rebalance.delay.ms");
+        Period::new(self.group_initial_rebalance_delay_ms, DEFAULT_INITIAL_DELAY_MS, is_named)
     }
 }
 

@@ -59,7 +59,7 @@ async fn is_long_produce(fixture: &mut Fixture, topic: &str, partitions: i32, ba
     }
     drop(client);
     let closed = fixture.inbox.next().await;
-    assert!(matches!(closed[0].input(), Input::Coordinator(coordinator::Input::ConnectionClosed(_))));
+    assert!(matches!(closed[0].input(), Input::Coordinator(coordinator::Input::Connection(_))));
     is_long
 }
 

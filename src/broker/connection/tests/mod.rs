@@ -44,7 +44,7 @@ pub(super) fn epoch_of(response: &Response) -> i32 {
 }
 
 /// Whether the server closed the connection without sending another response.
-pub(super) async fn is_closed<S: AsyncRead + AsyncWrite + Unpin>(client: &mut Client<S>) -> bool {
+pub(super) async fn is_closed<S: tokio::io::AsyncRead + tokio::io::AsyncWrite + Unpin>(client: &mut Client<S>) -> bool {
     matches!(client.read_frame().await, Err(streamkeeper_client::ClientError::Io(_)))
 }
 

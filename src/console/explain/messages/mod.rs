@@ -92,6 +92,7 @@ fn cause(cause: &Cause) -> String {
         Cause::LeftTemporarily(member) => format!("{member} left temporarily"),
         Cause::SessionTimedOut(member) => format!("{member} was fenced because its session timed out"),
         Cause::Disconnected(member) => format!("{member} was fenced because its client closed its connections"),
+        Cause::Unreachable(member) => format!("{member} was fenced because its host stopped answering"),
         Cause::Replaced(member) => format!("{member} was replaced because its instance has restarted"),
         Cause::FenceInjected(member) => format!("{member} was fenced by an injected fault, or with its application"),
         Cause::RevocationTimedOut(member) => {

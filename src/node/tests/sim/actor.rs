@@ -132,7 +132,7 @@ pub(super) trait Actor {
         false
     }
 
-    /// The running process, if the client is a member of a consumer, share or streams group.
+    /// The running process, if the client is a member of a group.
     fn process(&self) -> Option<Process> {
         None
     }

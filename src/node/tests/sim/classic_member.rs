@@ -14,16 +14,20 @@ use streamkeeper_protocol::messages::{
     HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, SyncGroupRequest, SyncGroupResponse,
 };
 use streamkeeper_protocol::{Response, message};
-use streamkeeper_state::coordinator;
+use streamkeeper_state::Library;
+use streamkeeper_state::coordinator::{self, GroupType};
 
 use super::actor::{SimContext, SimRequest, context};
 use super::commits::CommitContext;
 use super::member::{Leave, MemberProtocol, NextAction, WorkUnit, work_units};
 use super::subscription::{decode_assignment, encode_assignment, encode_subscription, subscribed_topics};
+use super::traffic::Process;
 use crate::Input;
 
 const PROTOCOL_TYPE: &str = "consumer";
-const PROTOCOL: &str = "range";
+/// The model is eager, but this name lets the coordinator hold a first `SyncGroup`.
+const PROTOCOL: &str = "cooperative-sticky";
+const HOLD_MS_MAX: i64 = 3_000;
 /// All topics that members may subscribe to.
 const TOPICS: &[&str] = &["in", "in2"];
 
@@ -40,6 +44,8 @@ pub(super) struct ClassicMember {
     group: Rc<str>,
     instance_id: Option<Rc<str>>,
     topics: Vec<&'static str>,
+    client_hash: u64,
+    library: Option<Library>,
     /// Versions of `JoinGroup`, `SyncGroup`, `Heartbeat` and `LeaveGroup`.
     versions: [i16; 4],
     /// Assigned by the coordinator, and empty until then.
@@ -66,6 +72,9 @@ impl ClassicMember {
             instance_id: ctx.is_one_in(4).then(|| format!("i{number}").into()),
             topics: topics[usize::try_from(ctx.rng.below(3)).unwrap()].to_vec(),
             versions: versions[usize::try_from(ctx.rng.below(3)).unwrap()],
+            // Default client ids are shared by all processes of a host.
+            client_hash: if ctx.is_one_in(4) { 0 } else { ctx.rng.next_u64() },
+            library: [None, Some(Library::Java), Some(Library::Librdkafka)][usize::try_from(ctx.rng.below(3)).unwrap()],
             member_id: "".into(),
             generation: -1,
             step: Step::Join,
@@ -141,9 +150,10 @@ impl ClassicMember {
             group_instance_id: self.instance_id(),
         });
         let version = self.versions[2];
-        SimRequest::new(move |to| {
+        let sim_request = SimRequest::new(move |to| {
             Input::Coordinator(coordinator::Input::Heartbeat(context(to, version, request.clone())))
-        })
+        });
+        SimRequest { parked_ms_max: HOLD_MS_MAX, ..sim_request }
     }
 
     fn on_join_response(&mut self, response: &JoinGroupResponse, ctx: &mut SimContext) -> NextAction {
@@ -218,6 +228,12 @@ impl MemberProtocol for ClassicMember {
     fn start(&mut self, _name: Rc<str>, _ctx: &mut SimContext) {
         self.reset_generation();
         self.member_id = "".into();
+    }
+
+    fn process(&self, number: u64) -> Process {
+        let (is_static, has_work) = (self.instance_id.is_some(), !self.owned.is_empty());
+        let Self { client_hash, library, .. } = *self;
+        Process { number, group_type: GroupType::Classic, client_hash, is_static, has_work, library }
     }
 
     fn stop(&mut self) {

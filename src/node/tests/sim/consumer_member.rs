@@ -110,14 +110,15 @@ impl MemberProtocol for ConsumerMember {
         self.member_id = member_id;
     }
 
-    fn process(&self, number: u64) -> Option<Process> {
-        Some(Process {
+    fn process(&self, number: u64) -> Process {
+        Process {
             number,
             group_type: GroupType::Consumer,
             client_hash: self.client_hash,
             is_static: self.instance_id.is_some(),
             has_work: !self.owned.is_empty(),
-        })
+            library: None,
+        }
     }
 
     fn stop(&mut self) {

@@ -1,12 +1,13 @@
 //! The invariants of a member's departure from a consumer, share or streams group. They are checked against the
 //! broker's inputs, replies and journal, without the coordinator's own record of connections.
 //!
-//! - A member is removed only if it leaves, exceeds a timeout, or is disconnected: its heartbeat connection has closed,
-//!   and no heartbeat of it has been accepted since.
+//! - A member is removed only if it leaves, exceeds a timeout, or is disconnected: its heartbeat connection has closed
+//!   or fallen silent, and no heartbeat of it has been accepted since.
 //! - A disconnected member is removed before its session timeout only if that timeout is the default, the member is
-//!   dynamic, its client has closed a fetching connection too or had no work, and a witness has outlasted it by 3 s.
-//! - A member is replaced only if it has left temporarily or is disconnected. A dynamic member is replaced only by the
-//!   same stream thread.
+//!   dynamic, and a witness has outlasted it by 3 s. It gets 10 s unless it had no work or has closed a fetching
+//!   connection too.
+//! - A member is replaced only if it has left temporarily, is disconnected, or has sent nothing since a restart. A
+//!   dynamic member is replaced only by the same stream thread.
 //! - A member that was removed or replaced cannot commit. If its producer's connection has closed, its transaction is
 //!   aborted in the same commit batch.
 
@@ -16,9 +17,10 @@ use streamkeeper_base::config::Config;
 use streamkeeper_base::types::{GroupId, MemberId, TransactionalId};
 use streamkeeper_protocol::member_epoch::{JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH};
 use streamkeeper_state::ConnectionId;
-use streamkeeper_state::coordinator::{GroupType, Record};
+use streamkeeper_state::coordinator::{ConnectionEvent, GroupType, Record};
 use streamkeeper_storage::journal::{Entry, Item};
 
+use super::classic_departures::ClassicModel;
 use super::coverage::Coverage;
 use super::fault_profile::has_default_sessions;
 use super::node::Decided;
@@ -29,6 +31,8 @@ use crate::persist;
 
 /// The shortest time for which a member must be disconnected before it is removed.
 const GRACE_MS: i64 = 3_000;
+/// The same without a closed fetching connection.
+pub(super) const LONG_GRACE_MS: i64 = 10_000;
 /// Two connections count as closed together within this.
 const TOGETHER_MS: i64 = 1_000;
 
@@ -57,6 +61,7 @@ struct BrokerModel {
     fetcher_closes: BTreeSet<(u64, i64)>,
     has_proxy_cost_a_member: bool,
     input_count: u64,
+    classic: ClassicModel,
 }
 
 struct Batch {
@@ -76,9 +81,9 @@ struct Departure {
 
 /// A time, and the number of inputs until then.
 #[derive(Clone, Copy, Debug)]
-struct Moment {
-    at: i64,
-    input_count: u64,
+pub(super) struct Moment {
+    pub(super) at: i64,
+    pub(super) input_count: u64,
 }
 
 #[derive(Debug)]
@@ -100,6 +105,7 @@ struct MemberModel {
 struct Disconnect {
     since: Moment,
     is_by_proxy: bool,
+    is_silent: bool,
     has_witness: bool,
 }
 
@@ -117,7 +123,8 @@ impl DepartureChecker {
 
     /// Whether the session of this member may end early, which only this checker can judge.
     pub(super) fn may_remove_early(&self, member: &str) -> bool {
-        self.broker.removes_early && self.processes.get(member).is_some_and(|process| !process.is_static)
+        let Some(process) = self.processes.get(member).filter(|process| !process.is_static) else { return false };
+        if process.is_classic() { self.broker.detects_disconnects } else { self.broker.removes_early }
     }
 
     pub(super) fn on_batch(&mut self, decided: Decided, entries: &[Entry], engine: &Engine, now: i64) {
@@ -151,7 +158,9 @@ impl DepartureChecker {
 
     fn departures_in(&self, entry: &Entry) -> Vec<Departure> {
         let deleted = entry.items.iter().filter_map(|item| match item {
-            Item::Delete { key } => member_of(key).filter(|member| self.processes.contains_key(member)),
+            Item::Delete { key } => {
+                member_of(key).filter(|member| self.processes.get(member).is_some_and(|it| !it.is_classic()))
+            }
             _ => None,
         });
         let departures = deleted.map(|member| {
@@ -180,6 +189,7 @@ impl DepartureChecker {
                 Traffic::OtherRequest => continue,
             };
             let is_accepted = self.broker.is_accepted[&request.id] == Some(true);
+            self.broker.classic.on_request(request, is_accepted, now, coverage);
             match request.kind {
                 RequestKind::Heartbeat { epoch } if is_accepted => {
                     let is_caused = |departure: &mut Departure| match epoch {
@@ -194,7 +204,7 @@ impl DepartureChecker {
                         self.broker.on_heartbeat(request, epoch == JOIN_EPOCH, now, coverage);
                     }
                 }
-                RequestKind::Heartbeat { .. } => {}
+                RequestKind::Heartbeat { .. } | RequestKind::ClassicJoin | RequestKind::Classic => {}
                 RequestKind::OffsetCommit => self.broker.check_commit(request, is_accepted, coverage),
                 RequestKind::TxnOffsetCommit => {
                     self.broker.check_commit(request, is_accepted, coverage);
@@ -206,6 +216,7 @@ impl DepartureChecker {
         }
 
         // Timers fire after the requests.
+        self.broker.classic.check(decided.causes, at, coverage);
         for Departure { member, successor } in departures {
             let model = self.broker.members.get(&member);
             assert_eq!(successor, None, "{member} was replaced at {at}: {model:?}");
@@ -229,9 +240,11 @@ impl DepartureChecker {
         if self.left_temporarily.contains(&departure.member) {
             return true;
         }
-        let Some(MemberModel { process, disconnect: Some(_), .. }) = self.broker.members.get(&departure.member) else {
+        let is_connected = self.broker.members.get(&departure.member).is_some_and(|member| member.disconnect.is_none());
+        if is_connected || !self.broker.detects_disconnects {
             return false;
-        };
+        }
+        let process = self.processes[&departure.member];
         let successor = join.sender.process;
         coverage.hit(if process.is_static {
             "a disconnected static member is replaced"
@@ -253,19 +266,35 @@ impl BrokerModel {
         if is_ready { self.unchecked.pop_front() } else { None }
     }
 
-    fn on_close(&mut self, Close { connection, is_by_proxy }: Close, now: Moment) {
+    fn on_close(&mut self, Close { event, is_by_proxy }: Close, now: Moment) {
         if !self.detects_disconnects {
             return;
         }
-        if connection.has_fetched {
-            self.fetcher_closes.insert((connection.client_hash, now.at));
-        }
-        for member in self.members.values_mut() {
-            if member.connection == connection.id {
-                member.disconnect = Some(Disconnect { since: now, is_by_proxy, has_witness: false });
+        self.classic.on_event(event, now);
+        let (id, since, is_silent) = match event {
+            ConnectionEvent::Closed(connection) => {
+                if connection.has_fetched {
+                    self.fetcher_closes.insert((connection.client_hash, now.at));
+                }
+                (connection.id, Some(now), false)
             }
-            if let Some((id, is_closed)) = &mut member.producer {
-                *is_closed |= *id == connection.id;
+            ConnectionEvent::Silent(id, silence_ms) => (id, Some(Moment { at: now.at - silence_ms, ..now }), true),
+            ConnectionEvent::Resumed(id) => (id, None, true),
+        };
+        for member in self.members.values_mut() {
+            if member.connection == id {
+                match (since, member.disconnect) {
+                    (Some(since), None) => {
+                        member.disconnect = Some(Disconnect { since, is_by_proxy, is_silent, has_witness: false });
+                    }
+                    (None, Some(Disconnect { is_silent: true, .. })) => {
+                        (member.disconnect, member.connected, member.has_joined) = (None, now, false);
+                    }
+                    _ => {}
+                }
+            }
+            if let Some((producer_id, is_closed)) = &mut member.producer {
+                *is_closed |= *producer_id == id;
             }
         }
     }
@@ -275,7 +304,9 @@ impl BrokerModel {
         let previous = self.members.remove(&request.member);
         let connection = request.sender.heartbeat;
         let (connected, has_joined) = match &previous {
-            Some(previous) if previous.connection == connection => (previous.connected, previous.has_joined),
+            Some(previous) if previous.connection == connection && previous.disconnect.is_none() => {
+                (previous.connected, previous.has_joined)
+            }
             _ => (now, is_join && previous.is_none()),
         };
         let others = self.members.values_mut().filter(|other| other.group == request.group);
@@ -343,17 +374,21 @@ impl BrokerModel {
         let Some((member, disconnect)) = member.and_then(|member| Some((member, member.disconnect?))) else {
             panic!("{member_id} was removed at {at} without being disconnected: {member:?}");
         };
+        let is_confirmed =
+            !disconnect.is_silent && (!member.process.has_work || self.has_closed_fetcher(member, disconnect));
+        let has_classic_witness = self.classic.has_witness(&member.group, disconnect.since, GRACE_MS, at, true);
         let guards = [
             (self.removes_early, "its session timeout is set"),
             (!member.process.is_static, "it is static"),
             (at >= disconnect.since.at + GRACE_MS, "it had no time to reconnect"),
-            (!member.process.has_work || self.has_closed_fetcher(member, disconnect), "it may still fetch"),
-            (disconnect.has_witness, "there is no witness"),
+            (is_confirmed || at >= disconnect.since.at + LONG_GRACE_MS, "it may still fetch"),
+            (disconnect.has_witness || has_classic_witness, "there is no witness"),
         ];
         for (holds, objection) in guards {
             assert!(holds, "{member_id} was removed at {at} although {objection}: {member:?}");
         }
         coverage.hit(match member.process.group_type {
+            _ if disconnect.is_silent => "a member is removed for its silent host",
             GroupType::Streams => "a streams member is removed for its closed connections",
             GroupType::Share => "a share member is removed for its closed connections",
             _ => "a consumer is removed for its closed connections",

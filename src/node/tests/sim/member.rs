@@ -51,10 +51,8 @@ pub(super) trait MemberProtocol {
     /// Starts a new process, with a new member id and the previous process's local state.
     fn start(&mut self, member_id: Rc<str>, ctx: &mut SimContext);
 
-    /// Describes the process with this number, unless it uses the classic protocol.
-    fn process(&self, _number: u64) -> Option<Process> {
-        None
-    }
+    /// Describes the process with this number.
+    fn process(&self, number: u64) -> Process;
 
     /// Whether a deployment is replacing this process.
     fn is_outdated(&self, _ctx: &SimContext) -> bool {
@@ -311,7 +309,7 @@ impl Actor for Member {
     }
 
     fn process(&self) -> Option<Process> {
-        self.protocol.process(self.incarnation).filter(|_| self.is_up || self.leave_request.is_some())
+        (self.is_up || self.leave_request.is_some()).then(|| self.protocol.process(self.incarnation))
     }
 
     fn kill(&mut self, restart_at: Option<i64>) {

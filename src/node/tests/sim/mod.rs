@@ -8,11 +8,12 @@
 //!   (`application.rs`). Some runs have a bad neighbor (`neighbor.rs`) and small size limits.
 //! - **Fault injection** (`fault_profile.rs`, `faults.rs`, `world.rs`): crashes, power losses, I/O errors, a full disk,
 //!   process pauses, and delayed, lost or duplicated messages.
-//! - **Connections** (`sockets.rs`, `traffic.rs`): members are killed, stall or are cut off, and a proxy restarts. A
+//! - **Connections** (`sockets.rs`, `traffic.rs`): members are killed, stall, fall silent or are cut off, and a proxy restarts. A
 //!   quarter of the runs have the default intervals and session timeouts, so closed connections can remove members.
 //! - **Invariant checker** (`invariants.rs`): after every step, no task has two owners and no epoch has decreased.
 //!   `streams_invariants.rs` checks topology changes and the placement of replicas. `departures.rs` checks that every
 //!   removal or replacement of a member has its evidence, and that the member can no longer commit.
+//!   `classic_departures.rs` does so for the classic protocol.
 //! - **Oracles** (`oracle.rs`, `offset_oracle.rs`): acknowledged data is never lost or changed. The logs are read
 //!   continuously, and from the start after every restart.
 //! - **Recovery check** (`recovery.rs`): a copy of all files is loaded periodically and compared with the live state.
@@ -24,6 +25,7 @@
 mod actor;
 mod admin;
 mod application;
+mod classic_departures;
 mod classic_member;
 mod commits;
 mod consumer_member;

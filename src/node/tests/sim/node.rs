@@ -7,19 +7,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use streamkeeper_base::config::Config;
-use streamkeeper_base::types::{ErrorCode, GroupId, Lsn, MemberId, MetadataImage, Rng, TimestampMs};
+use streamkeeper_base::types::{GroupId, Lsn, MemberId, MetadataImage, Rng, TimestampMs};
 use streamkeeper_log::Logs;
 use streamkeeper_platform::clock::Clock;
-use streamkeeper_protocol::Response;
 use streamkeeper_runtime::checkpoint::{self, Checkpointer};
 use streamkeeper_runtime::commit::staged::SyncJob;
 use streamkeeper_runtime::commit::{CommitBatch, Committer};
 use streamkeeper_runtime::disk_space::{DiskMonitor, LowDiskSpace};
+use streamkeeper_runtime::engine::MachineState;
 use streamkeeper_runtime::engine::inputs::Outcome;
 use streamkeeper_runtime::handle::Submission;
 use streamkeeper_runtime::parts::Parts;
 use streamkeeper_runtime::sequencer::Sequencer;
 use streamkeeper_runtime::sequencer::batching::Batcher;
+use streamkeeper_state::coordinator::members::history::Cause;
 use streamkeeper_state::{ReplyTo, coordinator};
 use streamkeeper_storage::disk::sim::SimDisk;
 use streamkeeper_storage::journal::Entry;
@@ -30,7 +31,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use super::actor::SimRequest;
 use super::coverage::Coverage;
 use super::fault_profile::FaultProfile;
-use super::traffic::{Close, Sender, Traffic};
+use super::traffic::{Close, Sender, Traffic, is_accepted};
 use super::world::RequestId;
 use crate::Cluster;
 use crate::appender::Update;
@@ -40,7 +41,7 @@ use crate::successor::prepare_to_serve;
 use streamkeeper_runtime::Failure;
 
 use crate::stepped::empty_disk;
-use crate::{Input, OpenError, Reply, Unavailable};
+use crate::{Input, OpenError, Unavailable};
 
 /// The name of a step, and its coverage point.
 pub(super) const OVERTAKING_SYNC: &str = "a segment sync overtakes another";
@@ -109,6 +110,8 @@ pub(super) struct Decided {
     pub(super) traffic: Vec<Traffic>,
     /// The members whose rebalance timeout had expired.
     pub(super) overdue_revocations: Vec<MemberId>,
+    /// The causes that the history of classic and consumer groups gives for their decisions.
+    pub(super) causes: Vec<Cause>,
 }
 
 /// A change to a member's session, with its time.
@@ -284,7 +287,7 @@ impl Node {
 
     pub(super) fn submit_close(&mut self, close: Close) {
         self.undecided.push_back(Traffic::Close(close));
-        self.inbox.push(Submission::of(Input::Coordinator(coordinator::Input::ConnectionClosed(close.connection))));
+        self.inbox.push(Submission::of(Input::Coordinator(coordinator::Input::Connection(close.event))));
         self.woken_at.get_or_insert(self.now);
     }
 
@@ -383,7 +386,10 @@ impl Node {
         self.record_expirations(expired);
         self.entries.extend_from_slice(&batch.entries);
         let traffic = self.undecided.drain(..self.undecided.len() - self.batcher.backlog_len()).collect();
-        self.decided = Some(Decided { traffic, overdue_revocations });
+        let MachineState { hard, soft } = &self.engine().coordinator;
+        let causes =
+            hard.groups().keys().flat_map(|group| soft.causes_at(group, self.engine().env.now)).cloned().collect();
+        self.decided = Some(Decided { traffic, overdue_revocations, causes });
         // The requests in the backlog are the most recent ones.
         let waiting_count = self.undecided.iter().filter(|traffic| !matches!(traffic, Traffic::Close(_))).count();
         for request in self.in_flight.iter_mut().rev().skip(waiting_count) {
@@ -472,19 +478,5 @@ impl Node {
             },
         );
         replies
-    }
-}
-
-/// Whether the reply confirms that the sender is a group member.
-fn is_accepted(reply: &Reply) -> bool {
-    match reply {
-        Reply::Response(Response::StreamsGroupHeartbeat(response)) => response.error_code == 0,
-        Reply::Response(Response::ConsumerGroupHeartbeat(response)) => response.error_code == 0,
-        Reply::Response(Response::JoinGroup(response)) => response.error_code == 0,
-        Reply::Response(Response::SyncGroup(response)) => response.error_code == 0,
-        Reply::Response(Response::Heartbeat(response)) => {
-            [0, ErrorCode::RebalanceInProgress.code()].contains(&response.error_code)
-        }
-        _ => false,
     }
 }

@@ -304,7 +304,14 @@ impl Actor for ShareMember {
     fn process(&self) -> Option<Process> {
         let number = self.number;
         let has_work = !self.assigned.is_empty();
-        Some(Process { number, group_type: GroupType::Share, client_hash: number, is_static: false, has_work })
+        Some(Process {
+            number,
+            group_type: GroupType::Share,
+            client_hash: number,
+            is_static: false,
+            has_work,
+            library: None,
+        })
     }
 
     fn kill(&mut self, restart_at: Option<i64>) {

@@ -1,10 +1,10 @@
-//! The connections of the members of consumer, share and streams groups, and the faults that close them.
+//! The connections of the members of groups, and the faults that close them.
 //!
 //! A member's process has a heartbeat connection, a fetching connection and a producer's connection. It closes the
 //! first when a request times out, and all three when it ends. A close reaches the broker after the earlier requests.
 
 use streamkeeper_state::ConnectionId;
-use streamkeeper_state::coordinator::{ClosedConnection, GroupType};
+use streamkeeper_state::coordinator::{ClosedConnection, ConnectionEvent, GroupType};
 
 use super::fault_profile::ConnectionFault;
 use super::traffic::{Close, Process, Sender};
@@ -16,6 +16,8 @@ const OUTAGE_MS_MAX: i64 = 10_000;
 const BACKOFF_MS_MAX: i64 = 3_500;
 /// The percentage of processes that end with their host, which closes nothing.
 const LOST_HOST_PERCENT: u64 = 30;
+/// The time after which the broker notices that a host is silent.
+const SILENCE_MS: i64 = 4_000;
 
 /// One actor's side of the network.
 #[derive(Clone, Copy, Default)]
@@ -52,6 +54,7 @@ impl World {
         }
         if self.chance_percent(LOST_HOST_PERCENT) {
             self.sockets[actor].open = None;
+            self.report_after(actor, SILENCE_MS, ConnectionEvent::Silent(open.heartbeat, SILENCE_MS));
         }
         self.close_all(actor, false);
     }
@@ -65,7 +68,7 @@ impl World {
             has_fetched: false,
             has_pending_heartbeat: self.connections[actor].in_flight.is_some(),
         };
-        self.send_close(actor, Close { connection, is_by_proxy: false });
+        self.send_close(actor, Close { event: ConnectionEvent::Closed(connection), is_by_proxy: false });
     }
 
     pub(super) fn inject_connection_fault(&mut self) {
@@ -89,6 +92,13 @@ impl World {
                 client.kill(downtime_ms.map(|ms| ctx.now + ms));
                 self.connections[member] = Connection::default();
                 self.close_all(member, false);
+            }
+            ConnectionFault::Stall if outage_ms > SILENCE_MS && self.chance_percent(50) => {
+                // The member's packets are lost for a while, and its connections survive.
+                let id = self.sockets[member].open.unwrap().heartbeat;
+                self.report_after(member, SILENCE_MS, ConnectionEvent::Silent(id, SILENCE_MS));
+                self.report_after(member, outage_ms, ConnectionEvent::Resumed(id));
+                self.connections[member].frozen_until = self.ctx.now + outage_ms;
             }
             ConnectionFault::Stall => {
                 self.close_heartbeat_connection(member);
@@ -126,13 +136,19 @@ impl World {
             let has_pending_heartbeat = id == heartbeat && self.connections[actor].in_flight.is_some();
             let connection =
                 ClosedConnection { id, client_hash: process.client_hash, has_fetched, has_pending_heartbeat };
-            self.send_close(actor, Close { connection, is_by_proxy });
+            self.send_close(actor, Close { event: ConnectionEvent::Closed(connection), is_by_proxy });
         }
     }
 
     fn send_close(&mut self, actor: usize, close: Close) {
         let ms = self.delay().max(self.sockets[actor].drained_at - self.ctx.now);
         self.schedule(ms, Event::Close(close));
+    }
+
+    /// Lets the broker notice something about a connection, that long after the actor's last request has arrived.
+    fn report_after(&mut self, actor: usize, ms: i64, event: ConnectionEvent) {
+        let drain_ms = (self.sockets[actor].drained_at - self.ctx.now).max(0);
+        self.schedule(drain_ms + ms, Event::Close(Close { event, is_by_proxy: false }));
     }
 
     fn next_connection_id(&mut self) -> ConnectionId {

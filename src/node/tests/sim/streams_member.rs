@@ -287,14 +287,15 @@ impl MemberProtocol for StreamsMember {
         self.heartbeats_without_source = 0;
     }
 
-    fn process(&self, number: u64) -> Option<Process> {
-        Some(Process {
+    fn process(&self, number: u64) -> Process {
+        Process {
             number,
             group_type: GroupType::Streams,
             client_hash: self.client_hash,
             is_static: self.instance_id.is_some(),
             has_work: !self.assigned.active.is_empty(),
-        })
+            library: None,
+        }
     }
 
     fn is_outdated(&self, ctx: &SimContext) -> bool {

@@ -33,7 +33,7 @@ pub(super) type RequestId = (usize, u64);
 
 pub(super) enum Event {
     Request(RequestId, SimRequest, Option<Sender>),
-    /// The broker learns that a client has closed a connection.
+    /// The broker learns that a connection has closed, fallen silent or resumed.
     Close(Close),
     Reply(RequestId, Option<Reply>),
     /// The client's request times out.

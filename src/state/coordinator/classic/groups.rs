@@ -50,7 +50,7 @@ impl LiveGroups {
     }
 
     /// Returns a group's recent decisions.
-    pub(super) fn history(&self, group_id: &str) -> Option<&History> {
+    pub(in crate::coordinator) fn history(&self, group_id: &str) -> Option<&History> {
         self.get(group_id).map(|group| &group.history).or_else(|| self.histories.get(group_id))
     }
 
@@ -87,7 +87,7 @@ pub(super) fn decide(
     change: &dyn Fn(&mut GroupUpdate<'_>),
 ) -> Decision<Coordinator> {
     let stored = coordinator.classic_group(group_id).and_then(|group| group.metadata.as_ref());
-    let Soft { classic, timers, .. } = soft;
+    let Soft { classic, timers, presence, .. } = soft;
     let wall = env.wall();
     let entry = classic.groups.entry(group_id.clone());
     // Timers share this copy of the id.
@@ -99,8 +99,9 @@ pub(super) fn decide(
     });
 
     let unstored = &mut classic.unstored;
-    let mut update = GroupUpdate { coordinator, group_id, group, timers, unstored, env, record: None };
+    let mut update = GroupUpdate { coordinator, group_id, group, timers, presence, unstored, env, record: None };
     change(&mut update);
+    update.release_for_rebalance();
     update.assert_can_progress();
 
     let mut record = update.record;
@@ -152,6 +153,8 @@ pub(in crate::coordinator) fn unload(soft: &mut Soft, group_id: &GroupId) -> Vec
     soft.classic.by_state.transfer(group.counted_state, None);
     for member_id in group.members().keys().chain(&group.pending_members) {
         soft.timers.cancel(&TimerKey::Session(group_id.clone(), member_id.clone()));
+        soft.timers.cancel(&TimerKey::ClassicHold(group_id.clone(), member_id.clone()));
+        soft.presence.forget(group_id, member_id);
         soft.classic.unstored.remove(&(group_id.clone(), member_id.clone()));
     }
     soft.timers.cancel(&TimerKey::ClassicJoin(group_id.clone()));

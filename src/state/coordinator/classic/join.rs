@@ -11,8 +11,11 @@ use super::live::{self, LiveGroup};
 use super::records::MemberMetadata;
 use super::responses::{JoinResponseKind, join_error, join_response};
 use super::update::GroupUpdate;
-use crate::coordinator::members::classic_requests::{MEMBER_ID_REQUIRED_SINCE, protocols, rebalance_timeout_ms};
+use crate::coordinator::members::classic_requests::{
+    CONSUMER, MEMBER_ID_REQUIRED_SINCE, protocols, rebalance_timeout_ms,
+};
 use crate::coordinator::members::history::{Cause, truncated_id};
+use crate::coordinator::members::presence::{ClassicKind, ClassicRequest};
 use crate::coordinator::{Coordinator, GroupError, Soft};
 use crate::{Caller, Decision, Env, RequestContext};
 
@@ -137,6 +140,18 @@ impl GroupUpdate<'_> {
         self.arm_session(&member_id, i64::from(context.request.session_timeout_ms));
         self.group.reject_join(caller, &member_id, ErrorCode::MemberIdRequired);
         self.group.pending_members.insert(member_id.clone());
+        if *context.request.protocol_type == *CONSUMER {
+            let request = ClassicRequest {
+                group_id: self.group_id,
+                member_id: &member_id,
+                connection: context.connection,
+                kind: ClassicKind::ExpectedJoin,
+                session_timeout_ms: context.request.session_timeout_ms,
+                is_static: false,
+                has_work: false,
+            };
+            self.presence.on_classic_request(self.timers, self.env, request);
+        }
         self.account_unstored(&member_id);
     }
 
@@ -154,6 +169,9 @@ impl GroupUpdate<'_> {
         let member = self.group.members().get(&member_id);
         let is_unchanged = member.is_some_and(|member| member.metadata.supported_protocols == protocols(request));
         let is_leader = self.group.is_leader(&member_id);
+        let is_told = member.is_some_and(|member| member.is_told);
+        let kind = if is_told { ClassicKind::ExpectedJoin } else { ClassicKind::Rebalance };
+        self.note_request(&member_id, context.connection, kind);
         match self.group.state {
             // The previous response may have been lost, so send it again.
             CompletingRebalance if is_unchanged => self.send_join_response(caller, &member_id, JoinResponseKind::Full),
@@ -209,10 +227,26 @@ impl GroupUpdate<'_> {
         };
         self.record_cause(Cause::Joined(truncated_id(member_id)));
         self.group.new_member_added = true;
-        self.group.insert(live::new_member(metadata, caller));
+        self.group.insert(live::Member::new(metadata, Some(caller)));
         self.arm_session(member_id, NEW_MEMBER_JOIN_TIMEOUT_MS);
+        if let Some(predecessor) = context.connection.and_then(|connection| self.predecessor(connection.client_hash)) {
+            self.record_cause(Cause::Replaced(truncated_id(&predecessor)));
+            self.remove_member(&predecessor);
+        }
+        self.note_request(member_id, context.connection, ClassicKind::ExpectedJoin);
         self.rebalance();
         self.account_unstored(member_id);
+    }
+
+    /// The dead member that a new member of this client replaces. One join replaces one member, because all processes of a
+    /// host may share a client id. A member that was told to rejoin is spared, because kafka-go closes its connections then.
+    fn predecessor(&self, client_hash: u64) -> Option<MemberId> {
+        let may_be_dead = |id: &&MemberId| self.group.members().get(*id).is_some_and(|member| !member.is_told);
+        self.presence
+            .suspects_of(self.group_id, client_hash)
+            .find(may_be_dead)
+            .filter(|_| self.tracks_presence())
+            .cloned()
     }
 
     /// Updates a member's protocols and timeouts, and parks its request until the join phase completes.
@@ -222,6 +256,7 @@ impl GroupUpdate<'_> {
         caller: Caller<JoinGroupRequest>,
         member_id: &MemberId,
     ) {
+        self.release(member_id);
         self.group.modify_member(member_id, |metadata| {
             metadata.supported_protocols = protocols(&context.request);
             metadata.rebalance_timeout = rebalance_timeout_ms(context);
@@ -256,6 +291,7 @@ impl GroupUpdate<'_> {
             metadata.client_host = context.client_host.to_string();
         });
         self.update_member(context, caller, member_id);
+        self.note_request(member_id, context.connection, ClassicKind::ExpectedJoin);
         self.renew_session(member_id);
         if self.group.state != Stable || self.group.select_protocol() != self.group.protocol {
             return self.rebalance();

@@ -6,8 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use streamkeeper_base::types::{ErrorCode, InstanceId, MemberId, TimestampMs};
-use streamkeeper_protocol::messages::{JoinGroupRequest, SyncGroupRequest};
+use streamkeeper_base::types::{ErrorCode, GroupId, InstanceId, MemberId, TimestampMs};
+use streamkeeper_protocol::consumer::assigns_topics;
+use streamkeeper_protocol::messages::{HeartbeatRequest, JoinGroupRequest, SyncGroupRequest};
 
 use super::ClassicGroupState;
 use super::records::{GroupMetadataValue, MemberMetadata};
@@ -15,10 +16,15 @@ use super::subscription::Subscription;
 use crate::coordinator::members::Counts;
 use crate::coordinator::members::classic_requests::CONSUMER;
 use crate::coordinator::members::history::History;
-use crate::{Caller, CheckedResponse, ReplyTo};
+use crate::coordinator::members::presence::{ClassicKind, ClassicRequest};
+use crate::{Caller, CheckedResponse, Connection, ReplyTo};
+
+/// The name of Kafka Streams' assignor.
+pub(super) const STREAMS_PROTOCOL: &str = "stream";
 
 /// A member of a classic group (Kafka's `ClassicGroupMember`).
 #[derive(Clone, Debug)]
+#[allow(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(super) struct Member {
     /// The fields that are stored when the group becomes stable.
     pub(super) metadata: MemberMetadata,
@@ -31,9 +37,54 @@ pub(super) struct Member {
     pub(super) is_new: bool,
     /// Whether the member has sent `SyncGroup` in this generation.
     pub(super) has_synced: bool,
+    /// Whether a heartbeat response has told the member to rejoin, and it has not done so yet.
+    pub(super) is_told: bool,
+    /// Whether the member has not had an assignment yet, and its client can wait for it (see [`super::holds`]).
+    pub(super) may_hold_sync: bool,
 }
 
 impl Member {
+    /// A member that is awaiting its first join response if there is a `caller`, and otherwise a stored one.
+    pub(super) fn new(metadata: MemberMetadata, caller: Option<Caller<JoinGroupRequest>>) -> Self {
+        let is_new = caller.is_some();
+        Self {
+            metadata,
+            awaiting_join: caller,
+            awaiting_sync: None,
+            is_new,
+            has_synced: !is_new,
+            is_told: false,
+            may_hold_sync: is_new,
+        }
+    }
+
+    /// Describes a request of this member, which must be a consumer.
+    pub(super) fn request<'a>(
+        &'a self,
+        group_id: &'a GroupId,
+        connection: Option<Connection>,
+        kind: ClassicKind,
+    ) -> ClassicRequest<'a> {
+        ClassicRequest {
+            group_id,
+            member_id: &self.metadata.member_id,
+            connection,
+            kind,
+            session_timeout_ms: self.metadata.session_timeout,
+            is_static: self.metadata.group_instance_id.is_some(),
+            has_work: self.has_partitions(),
+        }
+    }
+
+    /// Whether the last assignment of a consumer has any partitions.
+    pub(super) fn has_partitions(&self) -> bool {
+        assigns_topics(&self.metadata.assignment)
+    }
+
+    pub(super) fn is_awaiting_sync(&self) -> bool {
+        self.awaiting_sync.is_some()
+    }
+
     pub(super) fn is_awaiting_join(&self) -> bool {
         self.awaiting_join.is_some()
     }
@@ -111,6 +162,7 @@ pub(crate) struct LiveGroup {
     metadata_bytes: usize,
     /// The member ids that were returned with `MEMBER_ID_REQUIRED` and have not joined yet (KIP-394).
     pub(super) pending_members: BTreeSet<MemberId>,
+    pub(super) held_heartbeats: BTreeMap<MemberId, Caller<HeartbeatRequest>>,
     /// The topics that the members subscribe to in this generation.
     pub(super) subscription: Subscription,
     /// The replies queued by the current decision. They are kept in the group so that `waiting_callers` still includes
@@ -136,14 +188,7 @@ impl LiveGroup {
         };
         for metadata in &stored.members {
             group.state = ClassicGroupState::Stable;
-            let member = Member {
-                metadata: metadata.clone(),
-                awaiting_join: None,
-                awaiting_sync: None,
-                is_new: false,
-                has_synced: true,
-            };
-            group.insert(member);
+            group.insert(Member::new(metadata.clone(), None));
         }
         group.update_subscription();
         group
@@ -182,6 +227,12 @@ impl LiveGroup {
     /// Whether the group is empty and has no pending members, so that its soft state can be dropped.
     pub(super) fn is_idle(&self) -> bool {
         self.state == ClassicGroupState::Empty && self.members.is_empty() && self.pending_members.is_empty()
+    }
+
+    /// Whether the members are threads of Kafka Streams.
+    pub(in crate::coordinator) fn is_streams_application(&self) -> bool {
+        let mut protocols = self.protocol_member_counts.keys();
+        self.protocol_type == CONSUMER && protocols.any(|protocol| protocol == STREAMS_PROTOCOL)
     }
 
     pub(super) fn is_leader(&self, member_id: &str) -> bool {
@@ -322,6 +373,7 @@ impl LiveGroup {
         caller: Caller<JoinGroupRequest>,
     ) -> Option<Caller<JoinGroupRequest>> {
         let member = self.members.get_mut(member_id)?;
+        member.is_told = false;
         let previous_caller = member.awaiting_join.replace(caller);
         self.awaiting_join_count += usize::from(previous_caller.is_none());
         previous_caller
@@ -374,11 +426,7 @@ impl LiveGroup {
         let parked_callers = self.members.values().flat_map(|member| {
             [member.awaiting_join.map(|caller| caller.to), member.awaiting_sync.map(|sync_caller| sync_caller.to)]
         });
-        parked_callers.flatten().chain(self.outbox.iter().map(|(to, _)| *to))
+        let held = self.held_heartbeats.values().map(|caller| caller.to);
+        parked_callers.flatten().chain(held).chain(self.outbox.iter().map(|(to, _)| *to))
     }
-}
-
-/// Creates a new member that is awaiting its first join response.
-pub(super) fn new_member(metadata: MemberMetadata, caller: Caller<JoinGroupRequest>) -> Member {
-    Member { metadata, awaiting_join: Some(caller), awaiting_sync: None, is_new: true, has_synced: false }
 }

@@ -7,11 +7,12 @@
 //! rebalance delay, which is extended while new members keep arriving.
 
 use streamkeeper_base::types::{ErrorCode, MemberId};
+use streamkeeper_protocol::consumer::streams_process_id;
 
 use super::ClassicGroupState::{CompletingRebalance, Dead, Empty, PreparingRebalance, Stable};
-use super::live::Member;
+use super::live::{Member, STREAMS_PROTOCOL};
 use super::records::GroupMetadataValue;
-use super::responses::{JoinResponseKind, join_response, sync_response};
+use super::responses::{JoinResponseKind, join_response};
 use super::subscription::Subscription;
 use super::update::GroupUpdate;
 use crate::Activity;
@@ -29,14 +30,12 @@ impl GroupUpdate<'_> {
     }
 
     fn prepare_rebalance(&mut self) {
-        if self.group.state == CompletingRebalance {
-            self.reject_parked_syncs(ErrorCode::RebalanceInProgress);
-        }
+        self.reject_parked_syncs(ErrorCode::RebalanceInProgress);
         self.timers.cancel(&TimerKey::ClassicSync(self.group_id.clone()));
         self.group.is_initial_rebalance = self.group.state == Empty;
         self.set_state(PreparingRebalance);
         if self.group.is_initial_rebalance {
-            let delay_ms = i64::from(self.env.config.group_initial_rebalance_delay_ms).max(0);
+            let delay_ms = self.initial_delay_ms();
             self.group.new_member_added = false;
             self.group.remaining_delay_ms = self.group.rebalance_timeout_ms().saturating_sub(delay_ms).max(0);
             self.arm(TimerKey::ClassicJoin(self.group_id.clone()), delay_ms);
@@ -132,11 +131,7 @@ impl GroupUpdate<'_> {
         self.record_assignment();
         for member_id in self.member_ids() {
             self.release_unstored(&member_id);
-            if let Some(caller) = self.group.take_sync(&member_id) {
-                let response = sync_response(self.group, &member_id);
-                self.group.outbox.push(caller.reply(response));
-                self.renew_session(&member_id);
-            }
+            self.hold_or_send_assignment(&member_id);
         }
     }
 
@@ -150,15 +145,22 @@ impl GroupUpdate<'_> {
     /// still running rejoin.
     pub(super) fn remove_member(&mut self, member_id: &MemberId) {
         self.group.reject_parked(member_id, "", ErrorCode::UnknownMemberId);
-        self.group.remove(member_id);
+        if let Some(member) = self.group.remove(member_id)
+            && let Some(process_id) = streams_process_id(member.subscription(STREAMS_PROTOCOL))
+        {
+            let (client_id, process_id) = (&member.metadata.client_id, uuid::Uuid::from_bytes(process_id).to_string());
+            self.presence.assume_producer(self.env, (self.group_id, member_id), client_id, &process_id);
+        }
         self.group.pending_members.remove(member_id);
         self.cancel_session(member_id);
     }
 
-    /// Restarts a member's session timeout.
+    /// Restarts a member's session timeout, unless that was ended early.
     pub(super) fn renew_session(&mut self, member_id: &MemberId) {
         let session_timeout = self.group.members().get(member_id).map(|member| member.metadata.session_timeout);
-        if let Some(session_timeout_ms) = session_timeout {
+        if let Some(session_timeout_ms) = session_timeout
+            && self.presence.cause_of_death(self.group_id, member_id).is_none()
+        {
             self.arm_session(member_id, i64::from(session_timeout_ms));
         }
     }
@@ -167,14 +169,15 @@ impl GroupUpdate<'_> {
     pub(in crate::coordinator) fn on_session_timeout(&mut self, member_id: &MemberId) {
         let was_pending = self.group.pending_members.remove(member_id);
         if was_pending {
-            self.release_unstored(member_id);
+            self.cancel_session(member_id);
             return self.maybe_complete_join();
         }
         let Some(member) = self.group.members().get(member_id) else { return };
         // A member with a parked request is not expected to heartbeat, so it stays. A new member is removed even though
-        // its join is parked, because there is no other way to detect that its client has died.
-        if member.is_new || !member.has_parked_request() {
-            self.record_cause(Cause::SessionTimedOut(truncated_id(member_id)));
+        // its join is parked, because its client may have died unnoticed.
+        let cause_of_death = self.presence.cause_of_death(self.group_id, member_id);
+        if member.is_new || !member.has_parked_request() || cause_of_death.is_some() {
+            self.record_cause(cause_of_death.unwrap_or(Cause::SessionTimedOut)(truncated_id(member_id)));
             self.remove_and_rebalance(member_id);
         }
     }
@@ -195,6 +198,7 @@ pub(super) fn on_join_timeout(update: &mut GroupUpdate<'_>) {
     if update.group.state != PreparingRebalance {
         return;
     }
+    let initial_delay_ms = update.initial_delay_ms();
     let group = &mut *update.group;
     if !group.is_initial_rebalance {
         return update.complete_join();
@@ -202,7 +206,7 @@ pub(super) fn on_join_timeout(update: &mut GroupUpdate<'_>) {
 
     let has_new_members = std::mem::take(&mut group.new_member_added);
     if has_new_members && group.remaining_delay_ms > 0 {
-        let delay_ms = i64::from(update.env.config.group_initial_rebalance_delay_ms).clamp(0, group.remaining_delay_ms);
+        let delay_ms = initial_delay_ms.min(group.remaining_delay_ms);
         group.remaining_delay_ms -= delay_ms;
         update.arm(TimerKey::ClassicJoin(update.group_id.clone()), delay_ms);
     } else {

@@ -1,8 +1,10 @@
-//! Builds `JoinGroup` and `SyncGroup` responses.
+//! Builds `JoinGroup`, `SyncGroup` and `Heartbeat` responses.
 
 use streamkeeper_base::types::ErrorCode;
 use streamkeeper_protocol::messages::join_group_response::JoinGroupResponseMember;
-use streamkeeper_protocol::messages::{JoinGroupRequest, JoinGroupResponse, SyncGroupRequest, SyncGroupResponse};
+use streamkeeper_protocol::messages::{
+    HeartbeatRequest, HeartbeatResponse, JoinGroupRequest, JoinGroupResponse, SyncGroupRequest, SyncGroupResponse,
+};
 use streamkeeper_protocol::{StrBytes, message};
 
 use super::live::{LiveGroup, Member};
@@ -102,6 +104,14 @@ impl LiveGroup {
         if let Some(caller) = self.take_sync(member_id) {
             self.reject_sync(caller, code);
         }
+        if let Some(caller) = self.held_heartbeats.remove(member_id) {
+            self.send_heartbeat_code(caller, code);
+        }
+    }
+
+    /// Queues a `Heartbeat` response.
+    pub(super) fn send_heartbeat_code(&mut self, caller: Caller<HeartbeatRequest>, code: ErrorCode) {
+        self.outbox.push(caller.reply(message!(HeartbeatResponse { error_code: code.code() })));
     }
 
     /// Queues an error response to a `JoinGroup` request.

@@ -6,9 +6,10 @@ use streamkeeper_protocol::messages::SyncGroupRequest;
 use super::ClassicGroupState::{CompletingRebalance, Dead, Empty, PreparingRebalance, Stable};
 use super::groups;
 use super::live::LiveGroup;
-use super::responses::{sync_error, sync_response};
+use super::responses::sync_error;
 use super::update::GroupUpdate;
 use crate::coordinator::members::classic_requests::has_protocol;
+use crate::coordinator::members::presence::ClassicKind;
 use crate::coordinator::{Coordinator, Record, Soft, capacity};
 use crate::{Decision, Env, RequestContext};
 
@@ -57,18 +58,18 @@ impl GroupUpdate<'_> {
             return self.group.reject_sync(caller, code);
         }
         let member_id = MemberId::from(&*request.member_id);
+        self.note_request(&member_id, context.connection, ClassicKind::Rebalance);
+        let may_hold = self.may_hold_sync(&member_id, context.connection);
         if let Some(member) = self.group.member_mut(&member_id) {
             member.has_synced = true;
-        }
-        if self.group.state == Stable {
-            let response = sync_response(self.group, &member_id);
-            self.group.outbox.push(caller.reply(response));
-            return self.renew_session(&member_id);
+            member.may_hold_sync &= may_hold;
         }
         if let Some(previous_caller) = self.group.park_sync(&member_id, caller) {
             self.group.reject_sync(previous_caller, ErrorCode::RebalanceInProgress);
         }
-        if self.group.is_leader(&member_id) {
+        if self.group.state == Stable {
+            self.hold_or_send_assignment(&member_id);
+        } else if self.group.is_leader(&member_id) {
             self.assign(request);
         }
     }

@@ -5,9 +5,12 @@ use streamkeeper_base::types::{GroupId, MemberId};
 use super::ClassicGroupState;
 use super::live::{LiveGroup, Member};
 use super::records::GroupMetadataValue;
+use crate::coordinator::members::classic_requests::CONSUMER;
 use crate::coordinator::members::history::{Cause, HistoryEntry};
+use crate::coordinator::members::pace::FIRST_START_DELAY_MS;
+use crate::coordinator::members::presence::{ClassicKind, Presence};
 use crate::coordinator::{Coordinator, TimerKey};
-use crate::{Env, Evictable, Timers};
+use crate::{Connection, Env, Evictable, Timers};
 
 /// The memory of a live group without its members.
 const LIVE_GROUP_BYTES: usize = 4096;
@@ -20,6 +23,7 @@ pub(super) struct GroupUpdate<'a> {
     pub(super) group_id: &'a GroupId,
     pub(super) group: &'a mut LiveGroup,
     pub(super) timers: &'a mut Timers<TimerKey>,
+    pub(super) presence: &'a mut Presence,
     pub(super) unstored: &'a mut Evictable<(GroupId, MemberId)>,
     pub(super) env: &'a mut Env,
     /// The group's new record, if this update must write one.
@@ -39,7 +43,30 @@ impl GroupUpdate<'_> {
 
     pub(super) fn cancel_session(&mut self, member_id: &MemberId) {
         self.timers.cancel(&TimerKey::Session(self.group_id.clone(), member_id.clone()));
+        self.timers.cancel(&self.hold_timer(member_id));
+        self.presence.forget(self.group_id, member_id);
         self.release_unstored(member_id);
+    }
+
+    /// Whether the group departs from Kafka's timing. Other protocol types, such as that of Connect, may rely on it.
+    pub(super) fn tracks_presence(&self) -> bool {
+        self.group.protocol_type == CONSUMER && self.env.config.group_disconnect_detection_enable
+    }
+
+    /// Notes a member's `JoinGroup` or `SyncGroup` request.
+    pub(super) fn note_request(&mut self, member_id: &str, connection: Option<Connection>, kind: ClassicKind) {
+        if let Some(member) = self.group.members().get(member_id).filter(|_| self.group.protocol_type == CONSUMER) {
+            self.presence.on_classic_request(self.timers, self.env, member.request(self.group_id, connection, kind));
+        }
+    }
+
+    /// The initial rebalance delay. Instances of Kafka Streams that restart together need all of it to get their own
+    /// tasks back.
+    pub(super) fn initial_delay_ms(&self) -> i64 {
+        let has_offsets = self.coordinator.groups.get(self.group_id).is_some_and(|group| !group.offsets.is_empty());
+        let delay = self.env.config.classic_initial_delay();
+        let is_short = self.tracks_presence() && !(has_offsets && self.group.is_streams_application());
+        i64::from(if is_short { delay.unless_set(FIRST_START_DELAY_MS) } else { delay.ms }).max(0)
     }
 
     /// Accounts for a member that exists only in memory. If all such members exceed a decision's size, the sessions of

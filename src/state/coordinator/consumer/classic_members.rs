@@ -27,10 +27,11 @@ use super::subscription::SubscribedTopics;
 use super::{AssignedPartitions, ConsumerGroup, Partitions};
 use crate::coordinator::members::classic_requests::{self, CONSUMER, MEMBER_ID_REQUIRED_SINCE};
 use crate::coordinator::members::config::group_config;
+use crate::coordinator::members::presence::{ClassicKind, ClassicRequest};
 use crate::coordinator::members::schedule::is_interval_over;
 use crate::coordinator::members::{GroupRecords, leave, lookup, static_members, timers};
 use crate::coordinator::{Coordinator, GroupError, Record, Soft};
-use crate::{Decision, Env, RequestContext};
+use crate::{Connection, Decision, Env, RequestContext};
 
 /// The reason a `JoinGroup` request did not add or update a member.
 pub(in crate::coordinator) enum JoinError {
@@ -129,7 +130,7 @@ fn parse_join(
     }
 
     Some(MemberRequest {
-        connection: None,
+        connection: context.connection,
         member_id: member_id.to_owned(),
         is_id_generated: request.member_id.is_empty(),
         member_epoch: JOIN_EPOCH,
@@ -181,8 +182,9 @@ pub(in crate::coordinator) fn sync(
     group: &ConsumerGroup,
     soft: &mut Soft,
     env: &Env,
-    request: &SyncGroupRequest,
+    context: &RequestContext<SyncGroupRequest>,
 ) -> Result<SyncGroupResponse, ErrorCode> {
+    let request = &context.request;
     let instance_id = request.group_instance_id.as_deref();
     let (member_id, classic) = validate_member(group, &request.member_id, instance_id, request.generation_id)?;
     // If the member joined before the upgrade, the classic group may have selected any of its protocols.
@@ -202,7 +204,7 @@ pub(in crate::coordinator) fn sync(
     }
 
     soft.timers.cancel(&timers::rebalance(&group_id, member_id));
-    timers::renew_classic_session(soft, env, &group_id, member_id, classic.session_timeout_ms);
+    renew(group, soft, env, (&group_id, member_id), classic, context.connection, ClassicKind::Rebalance);
     if must_rejoin(group, soft, env, &group_id, member_id) {
         arm_join_timeout(group, soft, env, &group_id, member_id);
     }
@@ -223,17 +225,35 @@ pub(in crate::coordinator) fn heartbeat(
     group: &ConsumerGroup,
     soft: &mut Soft,
     env: &Env,
-    request: &HeartbeatRequest,
+    context: &RequestContext<HeartbeatRequest>,
 ) -> Result<(), ErrorCode> {
+    let request = &context.request;
     let instance_id = request.group_instance_id.as_deref();
     let (member_id, classic) = validate_member(group, &request.member_id, instance_id, request.generation_id)?;
     let group_id = GroupId::from(&*request.group_id);
-    timers::renew_classic_session(soft, env, &group_id, member_id, classic.session_timeout_ms);
+    renew(group, soft, env, (&group_id, member_id), classic, context.connection, ClassicKind::Heartbeat);
     if !must_rejoin(group, soft, env, &group_id, member_id) {
         return Ok(());
     }
     arm_join_timeout(group, soft, env, &group_id, member_id);
     Err(ErrorCode::RebalanceInProgress)
+}
+
+fn renew(
+    group: &ConsumerGroup,
+    soft: &mut Soft,
+    env: &Env,
+    (group_id, member_id): (&GroupId, &MemberId),
+    classic: &ClassicMemberMetadata,
+    connection: Option<Connection>,
+    kind: ClassicKind,
+) {
+    let session_timeout_ms = classic.session_timeout_ms;
+    timers::renew_classic_session(soft, env, group_id, member_id, session_timeout_ms);
+    let is_static = group.members.get(member_id).is_some_and(|member| member.instance_id.is_some());
+    let has_work = group.current_of(member_id).has_work();
+    let request = ClassicRequest { group_id, member_id, connection, kind, session_timeout_ms, is_static, has_work };
+    soft.presence.on_classic_request(&mut soft.timers, env, request);
 }
 
 /// Looks up the sender of a request. Fails unless it is a classic member whose epoch matches `generation`.

@@ -83,6 +83,11 @@ impl Default for ConsumerGroupCurrentMemberAssignmentValue {
 }
 
 impl ConsumerGroupCurrentMemberAssignmentValue {
+    /// Whether the member may be reading any partition.
+    pub(super) fn has_work(&self) -> bool {
+        !self.assigned_partitions.is_empty() || !self.partitions_pending_revocation.is_empty()
+    }
+
     pub(super) fn claims(&self) -> Claims<'_, TopicId> {
         [&self.assigned_partitions, &self.partitions_pending_revocation]
     }

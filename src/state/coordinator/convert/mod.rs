@@ -133,7 +133,7 @@ pub(super) fn sync_group(
     let response = if classic::sync::lacks_protocol(context) {
         sync_error(ErrorCode::InconsistentGroupProtocol)
     } else {
-        classic_members::sync(group, soft, env, &context.request).unwrap_or_else(sync_error)
+        classic_members::sync(group, soft, env, context).unwrap_or_else(sync_error)
     };
     let required_lsn = coordinator.lsn_of(&context.request.group_id).max(env.image.lsn);
     Decision::respond(context, response, required_lsn)
@@ -143,13 +143,13 @@ pub(super) fn sync_group(
 pub(super) fn heartbeat(
     coordinator: &Coordinator,
     soft: &mut Soft,
-    env: &Env,
+    env: &mut Env,
     context: &RequestContext<HeartbeatRequest>,
 ) -> Decision<Coordinator> {
-    let code = match non_empty_consumer_group(coordinator, &context.request.group_id) {
-        Some(group) => classic_members::heartbeat(group, soft, env, &context.request).err().unwrap_or(ErrorCode::None),
-        None => classic::heartbeat::handle(soft, env, &context.request),
+    let Some(group) = non_empty_consumer_group(coordinator, &context.request.group_id) else {
+        return classic::heartbeat::decide(coordinator, soft, env, context);
     };
+    let code = classic_members::heartbeat(group, soft, env, context).err().unwrap_or(ErrorCode::None);
     let response = message!(HeartbeatResponse { error_code: code.code() });
     Decision::respond(context, response, coordinator.lsn_of(&context.request.group_id))
 }

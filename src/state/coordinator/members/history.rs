@@ -58,6 +58,8 @@ pub enum Cause {
     SessionTimedOut(MemberId),
     /// A member was fenced because its client had closed its connections.
     Disconnected(MemberId),
+    /// A member was fenced because its host had stopped answering.
+    Unreachable(MemberId),
     /// A disconnected member was replaced by its restarted instance.
     Replaced(MemberId),
     /// A member was fenced by test control or chaos mode.
@@ -102,13 +104,12 @@ pub struct RejectedJoin {
 
 /// The kind of input that triggered a decision. The decision's records alone do not show this: a leave and a session
 /// timeout, for example, write the same records.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub(in crate::coordinator) enum Trigger {
     /// A heartbeat, or the result of an assignment that a heartbeat requested.
     Heartbeat,
-    SessionTimeout,
-    Disconnect,
-    RebalanceTimeout,
+    /// A member's timer, which removes it for this cause.
+    Timeout(fn(MemberId) -> Cause),
     InitialDelay,
     /// A `StreamsGroupInitialize` request.
     Topology,
@@ -125,21 +126,20 @@ impl Trigger {
             | Input::DraftStreamsGroupHeartbeat(_)
             | Input::AssignmentComputed { .. } => Some(Self::Heartbeat),
             Input::StreamsGroupInitialize(_) => Some(Self::Topology),
-            Input::Expired(TimerKey::Session(group, member)) if soft.presence.is_dead(group, member) => {
-                Some(Self::Disconnect)
+            Input::Expired(TimerKey::Session(group, member)) => {
+                Some(Self::Timeout(soft.presence.cause_of_death(group, member).unwrap_or(Cause::SessionTimedOut)))
             }
-            Input::Expired(TimerKey::Session(..)) => Some(Self::SessionTimeout),
-            Input::Expired(TimerKey::Rebalance(..)) => Some(Self::RebalanceTimeout),
+            Input::Expired(TimerKey::Rebalance(..)) => Some(Self::Timeout(Cause::RevocationTimedOut)),
             Input::Expired(TimerKey::StreamsInitialRebalance(_) | TimerKey::StreamsHeldJoin(..)) => {
                 Some(Self::InitialDelay)
             }
             // Classic groups and share groups record their own history.
-            Input::Expired(TimerKey::ClassicJoin(_) | TimerKey::ClassicSync(_) | TimerKey::OffsetRetention)
+            Input::Expired(any_of! { TimerKey: ClassicJoin ClassicSync ClassicHold Grace OffsetRetention })
             | any_of! { Input:
                 JoinGroup SyncGroup Heartbeat LeaveGroup ShareGroupHeartbeat AlterShareGroupOffsets
                 DeleteShareGroupOffsets StreamsGroupTopologyDescriptionUpdate OffsetCommit TxnOffsetCommit OffsetFetch
                 OffsetDelete Describe ListGroups DeleteGroups InternalTopicsCreated ResetSessions RegexScan TopicsDeleted
-                JoinAbandoned ConnectionClosed
+                JoinAbandoned Connection
             } => None,
         }
     }
@@ -161,6 +161,7 @@ impl Cause {
             | Self::LeftTemporarily(member_id)
             | Self::SessionTimedOut(member_id)
             | Self::Disconnected(member_id)
+            | Self::Unreachable(member_id)
             | Self::Replaced(member_id)
             | Self::FenceInjected(member_id)
             | Self::RevocationTimedOut(member_id)
@@ -288,9 +289,7 @@ fn member_causes<G: EpochGroup>(
         (None, Some(member)) if group.has_member(member) => Cause::Changed(truncated_id(member)),
         (None, Some(member)) => Cause::Joined(truncated_id(member)),
         (Some(member), None) => match trigger {
-            Trigger::SessionTimeout => Cause::SessionTimedOut(truncated_id(member)),
-            Trigger::Disconnect => Cause::Disconnected(truncated_id(member)),
-            Trigger::RebalanceTimeout => Cause::RevocationTimedOut(truncated_id(member)),
+            Trigger::Timeout(cause) => cause(truncated_id(member)),
             Trigger::Heartbeat | Trigger::InitialDelay | Trigger::Topology => Cause::Left(truncated_id(member)),
         },
     };

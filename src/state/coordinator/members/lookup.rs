@@ -9,6 +9,7 @@ use streamkeeper_protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 use super::epochs::{self, AcceptedEpoch, MemberEpochs};
 use super::presence::Presence;
 use super::{BaseGroup, EpochGroup, StaticMembership, static_members};
+use crate::Env;
 use crate::coordinator::GroupError;
 
 /// The ids and the member epoch in a heartbeat.
@@ -59,13 +60,15 @@ pub(in crate::coordinator) fn check_size<G: EpochGroup>(
 pub(in crate::coordinator) fn resolve<'a, G: StaticMembership>(
     group: &'a BaseGroup<G>,
     presence: &Presence,
+    env: &Env,
     sender: Sender<'_>,
     owns_only_assigned: &dyn Fn(&G::Current) -> bool,
 ) -> Result<ResolvedMember<'a, G>, GroupError> {
     let Sender { group_id, member_id, .. } = sender;
     if let Some(instance_id) = sender.instance_id {
-        let is_gone =
-            |owner: &MemberId| group.epoch_of(owner) == LEAVE_STATIC_EPOCH || presence.is_disconnected(group_id, owner);
+        let is_gone = |owner: &MemberId| {
+            group.epoch_of(owner) == LEAVE_STATIC_EPOCH || presence.is_replaceable(env, group_id, owner)
+        };
         if sender.epoch != JOIN_EPOCH {
             static_members::check_not_fenced(&group.instances, instance_id, member_id)?;
         } else if let Some(owner) =

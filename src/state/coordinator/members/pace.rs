@@ -15,6 +15,8 @@ const MEMBERS_PER_STEP: usize = 1_000;
 const WAITING_HEARTBEATS: i32 = 5;
 /// A lengthened interval still leaves this many heartbeats per session timeout.
 pub(in crate::coordinator) const HEARTBEATS_PER_SESSION: i32 = 3;
+/// The default initial rebalance delay of a group whose members have no state to get back.
+pub(in crate::coordinator) const FIRST_START_DELAY_MS: i32 = 200;
 /// A group has no assignment interval below this many members.
 const LARGE_GROUP_SIZE: usize = 100;
 
@@ -26,8 +28,8 @@ pub(in crate::coordinator) fn heartbeat_interval_ms(timing: Timing, member_count
 }
 
 /// The shortest interval that a member can work with, if it needs `setup_ms` for a heartbeat on a new connection.
-pub(in crate::coordinator) fn shortest_interval_ms(timing: Timing, setup_ms: i32) -> i32 {
-    setup_ms.saturating_add(setup_ms / 2).min(timing.session_timeout.ms / HEARTBEATS_PER_SESSION)
+pub(in crate::coordinator) fn shortest_interval_ms(session_timeout_ms: i32, setup_ms: i32) -> i32 {
+    setup_ms.saturating_add(setup_ms / 2).min(session_timeout_ms / HEARTBEATS_PER_SESSION)
 }
 
 /// The minimum time between two target assignments of a group with `member_count` members.

@@ -43,7 +43,7 @@ pub(crate) fn decide(
     let required_lsn = env.image.lsn.max(coordinator.lsn_of(&context.request.group_id));
     let group_error = commit.validate(coordinator, soft).err();
     if group_error.is_none() {
-        classic::heartbeat::on_offset_commit(soft, env, &context.request.group_id, &context.request.member_id);
+        classic::heartbeat::on_offset_commit(soft, env, context);
     }
     let (response, accepted_offsets) = commit.evaluate(group_error);
 

@@ -16,6 +16,7 @@ use streamkeeper_protocol::versions::TXN_OFFSET_IDS_SINCE;
 
 use super::commit::CommitHandler;
 use super::topic_lookup::TopicLookup;
+use crate::coordinator::classic::LiveGroup;
 use crate::coordinator::{Coordinator, Record, Soft};
 use crate::{Decision, Env, RequestContext};
 
@@ -63,7 +64,8 @@ pub(crate) fn decide(
     }
     if let Some(connection) = context.connection
         && !records.is_empty()
-        && coordinator.streams_group(&group).is_some()
+        && (coordinator.streams_group(&group).is_some()
+            || soft.classic.get(&group).is_some_and(LiveGroup::is_streams_application))
     {
         let member = (group, MemberId::from(&*request.member_id));
         soft.presence.on_transactional_commit(member, &context.request.transactional_id, connection.id);

@@ -51,7 +51,7 @@ fn history_entry(group: &StreamsGroup, now: TimestampMs, trigger: Trigger, recor
         records = join_records;
     }
     let Summary { metadata, epoch, mut is_assigned, causes: member_causes } = summarize(group, trigger, records);
-    if trigger == Trigger::Topology {
+    if matches!(trigger, Trigger::Topology) {
         causes.push(Cause::TopologyInitialized);
     } else {
         causes.extend(member_causes);
@@ -66,7 +66,7 @@ fn history_entry(group: &StreamsGroup, now: TimestampMs, trigger: Trigger, recor
         return None;
     }
     if causes.is_empty() && is_assigned {
-        let is_initial = trigger == Trigger::InitialDelay;
+        let is_initial = matches!(trigger, Trigger::InitialDelay);
         let cause = if is_initial { Cause::InitialDelayOver } else { Cause::AssignmentDue };
         // Only a probe bumps the group epoch without another cause.
         causes.push(if metadata.is_some() { Cause::NextStep } else { cause });

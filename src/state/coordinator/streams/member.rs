@@ -104,9 +104,3 @@ pub(super) fn affects_assignment(
         || before.client_tags != after.client_tags
         || before.process_id != after.process_id
 }
-
-/// The transactional id that Kafka Streams gives the producer of this member's thread.
-pub(super) fn transactional_id(group_id: &str, metadata: &StreamsGroupMemberMetadataValue) -> Option<String> {
-    let (_, thread) = metadata.client_id.strip_suffix("-consumer")?.rsplit_once("-StreamThread-")?;
-    Some(format!("{group_id}-{}-{thread}", metadata.process_id))
-}

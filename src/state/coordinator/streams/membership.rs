@@ -4,11 +4,11 @@ use streamkeeper_base::config::{GroupConfig, Timing};
 use streamkeeper_base::types::{GroupId, MemberId};
 use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
 
+use super::StreamsGroup;
 use super::reconcile::MemberState;
 use super::records::StreamsGroupMetadataValue;
 use super::soft::steps::Steps;
 use super::tasks::{ActiveTasks, AssignedTasks, Tasks};
-use super::{StreamsGroup, member};
 use crate::Env;
 use crate::coordinator::members::epochs::MemberEpochs;
 use crate::coordinator::members::{EpochGroup, MemberInfo, Removal, StaticMembership, impl_group_records};
@@ -55,8 +55,7 @@ impl EpochGroup for StreamsGroup {
 
     fn on_removal(&self, soft: &mut Soft, env: &Env, removal: &Removal<'_, Self>) -> Vec<Record> {
         let Removal { group_id, member_id, metadata, next_epoch, is_last } = *removal;
-        let transactional_id = || member::transactional_id(group_id, metadata);
-        soft.presence.assume_producer(env, &(group_id.clone(), member_id.clone()), transactional_id);
+        soft.presence.assume_producer(env, (group_id, member_id), &metadata.client_id, &metadata.process_id);
 
         let soft_group = soft.streams.entry(group_id.clone()).or_default();
         soft_group.members.remove(member_id);

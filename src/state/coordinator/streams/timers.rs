@@ -6,12 +6,10 @@ use streamkeeper_base::types::{GroupId, MemberId};
 
 use super::soft::SoftGroup;
 use super::{StreamsGroup, config, target};
+use crate::coordinator::members::pace::FIRST_START_DELAY_MS;
 use crate::coordinator::members::timers;
 use crate::coordinator::{Coordinator, Record, Soft, TimerKey, capacity};
 use crate::{Decision, Env};
-
-/// The default initial rebalance delay of a group without committed offsets.
-pub(super) const FIRST_START_DELAY_MS: i32 = 200;
 
 /// Arms the timers of a group that was just loaded.
 pub(in crate::coordinator) fn arm_all(soft: &mut Soft, env: &Env, group_id: &GroupId, group: &StreamsGroup) {

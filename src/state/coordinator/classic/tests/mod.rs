@@ -2,6 +2,7 @@
 
 mod offsets;
 mod properties;
+mod recovery;
 mod scenarios;
 mod script;
 mod sizes;

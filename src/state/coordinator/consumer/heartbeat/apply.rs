@@ -7,8 +7,9 @@ use streamkeeper_base::types::GroupId;
 use super::plan::HeartbeatPlan;
 use crate::coordinator::Soft;
 use crate::coordinator::consumer::reconcile::MemberState;
+use crate::coordinator::consumer::records::ClassicMemberMetadata;
 use crate::coordinator::consumer::soft::SoftGroup;
-use crate::coordinator::members::presence::{self, Heartbeat};
+use crate::coordinator::members::presence::{self, ClassicKind, ClassicRequest, Heartbeat};
 use crate::coordinator::members::timers;
 use crate::{Connection, Env};
 
@@ -56,21 +57,15 @@ pub(super) fn renew_session(
     connection: Option<Connection>,
 ) -> i32 {
     let member_id = &plan.member.member_id;
-    // A classic client chooses its own interval, and may close its connection at every rebalance.
-    if let Some(classic) = &plan.metadata().classic_member_metadata {
-        soft.presence.forget(group_id, member_id);
-        return timers::renew_classic_session(soft, env, group_id, member_id, classic.session_timeout_ms);
+    let is_new = !plan.group.members.contains_key(member_id);
+    let (is_static, has_work) = (plan.metadata().instance_id.is_some(), plan.current().has_work());
+    if let Some(ClassicMemberMetadata { session_timeout_ms, .. }) = plan.metadata().classic_member_metadata {
+        let kind = if is_new { ClassicKind::ExpectedJoin } else { ClassicKind::Rebalance };
+        let request = ClassicRequest { group_id, member_id, connection, kind, session_timeout_ms, is_static, has_work };
+        soft.presence.on_classic_request(&mut soft.timers, env, request);
+        return timers::renew_classic_session(soft, env, group_id, member_id, session_timeout_ms);
     }
-    let current = plan.current();
-    let heartbeat = Heartbeat {
-        group_id,
-        member_id,
-        connection,
-        timing: config.consumer_timing(),
-        is_new: !plan.group.members.contains_key(member_id),
-        is_static: plan.metadata().instance_id.is_some(),
-        has_work: !current.assigned_partitions.is_empty() || !current.partitions_pending_revocation.is_empty(),
-        is_waiting: plan.is_waiting(),
-    };
+    let (timing, is_waiting) = (config.consumer_timing(), plan.is_waiting());
+    let heartbeat = Heartbeat { group_id, member_id, connection, timing, is_new, is_static, has_work, is_waiting };
     presence::renew(soft, env, heartbeat)
 }

@@ -47,5 +47,5 @@ pub(super) fn resolve_member<'a>(
             ..lookup::successor(group, owner, sender.member_id)
         });
     }
-    lookup::resolve(group, view.presence, sender, &owns_only_assigned)
+    lookup::resolve(group, view.presence, view.env, sender, &owns_only_assigned)
 }

@@ -9,6 +9,7 @@ use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
 
 use super::plan::HeartbeatPlan;
 use super::report;
+use crate::coordinator::members::pace::FIRST_START_DELAY_MS;
 use crate::coordinator::members::pace::HEARTBEATS_PER_SESSION;
 use crate::coordinator::members::presence::{self, Heartbeat};
 use crate::coordinator::streams::StreamsGroup;
@@ -16,7 +17,6 @@ use crate::coordinator::streams::reconcile::MemberState;
 use crate::coordinator::streams::soft::restores::Restores;
 use crate::coordinator::streams::soft::{CachedTopology, SoftGroup, account_task_offsets};
 use crate::coordinator::streams::status::Status;
-use crate::coordinator::streams::timers::FIRST_START_DELAY_MS;
 use crate::coordinator::{Effect, Soft, TimerKey, members};
 use crate::{Env, RequestContext, Timers};
 

@@ -51,7 +51,7 @@ pub(super) fn resolve_member<'a>(
     if sender.epoch == JOIN_EPOCH {
         lookup::check_size(view.group, view.env.config.group_streams_max_size, sender.member_id, sender.instance_id)?;
     }
-    lookup::resolve(view.group, view.presence, sender, &|current| {
+    lookup::resolve(view.group, view.presence, view.env, sender, &|current| {
         owned.is_some_and(|owned| is_subset_of_assigned(current, owned))
     })
 }
@@ -71,7 +71,8 @@ fn resolve_restarted<'a>(
     let process_id = request.process_id.as_deref()?;
     let predecessor = view.group.members_of(process_id.into()).find(|member_id| {
         let dynamic = members.get(*member_id).filter(|other| other.instance_id.is_none());
-        dynamic.is_some_and(|other| other.client_id == *context.client_id) && view.is_disconnected(member_id)
+        dynamic.is_some_and(|other| other.client_id == *context.client_id)
+            && view.presence.is_replaceable(view.env, &view.group_id, member_id)
     })?;
     Some(lookup::successor(view.group, predecessor, &request.member_id))
 }

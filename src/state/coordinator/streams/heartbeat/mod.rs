@@ -75,11 +75,7 @@ impl<'s> HeartbeatView<'_, 's> {
     /// Whether the member has missed heartbeats, is disconnected or has left temporarily.
     fn is_unresponsive(&self, member_id: &MemberId) -> bool {
         session_wait(self.timers, &self.group_id, member_id, self.group.epoch_of(member_id), self.env.now).is_some()
-            || self.is_disconnected(member_id)
-    }
-
-    fn is_disconnected(&self, member_id: &MemberId) -> bool {
-        self.presence.is_disconnected(&self.group_id, member_id)
+            || self.presence.is_disconnected(&self.group_id, member_id)
     }
 }
 

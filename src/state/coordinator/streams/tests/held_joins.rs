@@ -185,8 +185,8 @@ fn static_member_can_retry_after_a_restart_has_dropped_its_held_join() {
     let mut broker = Broker::dev();
     broker.join("A", "pA instance=a");
     broker.script.command("restart");
-    assert!(broker.join("B", "pB instance=a")[0].starts_with("B: UNRELEASED_INSTANCE_ID"));
     assert_eq!(broker.join("A", "pA instance=a"), ["A: 2; A{0:[0,1]} S{} W{}; eie 0 []"]);
+    assert!(broker.join("B", "pB instance=a")[0].starts_with("B: UNRELEASED_INSTANCE_ID"));
 }
 
 #[test]

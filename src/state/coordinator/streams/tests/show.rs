@@ -84,7 +84,10 @@ pub(super) fn timer(key: &TimerKey) -> String {
         TimerKey::Rebalance(_, member) => format!("rebalance timeout of {member}"),
         TimerKey::StreamsInitialRebalance(_) => "initial delay ends".to_owned(),
         TimerKey::StreamsHeldJoin(_, member) => format!("hold of {member} ends"),
-        TimerKey::ClassicJoin(_) | TimerKey::ClassicSync(_) => panic!("not a streams group timer"),
+        TimerKey::Grace(_) => "grace ends".to_owned(),
+        TimerKey::ClassicJoin(_) | TimerKey::ClassicSync(_) | TimerKey::ClassicHold(..) => {
+            panic!("not a streams group timer")
+        }
         TimerKey::OffsetRetention => "offset retention check".to_owned(),
     }
 }
