@@ -7,6 +7,10 @@ import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import org.apache.kafka.clients.consumer.ConsumerRecords;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.common.serialization.StringDeserializer;
@@ -15,7 +19,7 @@ import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.errors.StreamsUncaughtExceptionHandler.StreamThreadExceptionResponse;
 import org.apache.kafka.streams.kstream.KStream;
 
-/** Runs Streams instances or share consumers: JavaWorker BOOTSTRAP CLIENT. `Worker` in workers.py has the commands. */
+/** Runs Streams instances or consumers: JavaWorker BOOTSTRAP CLIENT. `Worker` in workers.py has the commands. */
 public class JavaWorker {
     public static void main(String[] arguments) throws IOException {
         String bootstrap = arguments[0];
@@ -35,16 +39,17 @@ public class JavaWorker {
             for (String setting : List.of(words).subList(3, words.length)) {
                 settings.put(setting.split("=")[0], setting.split("=")[1]);
             }
-            stops.put(member, client.equals("share")
-                ? startShareConsumer(member, words[2], settings)
-                : startStreams(member, words[2], settings, client.equals("streams-eos")));
+            stops.put(member, client.startsWith("streams")
+                ? startStreams(member, words[2], settings, client)
+                : startConsumer(member, words[2], settings, client.equals("share")));
         }
         Runtime.getRuntime().halt(0);
     }
 
-    static Runnable startStreams(String member, String group, Properties settings, boolean isExactlyOnce) {
+    static Runnable startStreams(String member, String group, Properties settings, String client) {
+        boolean isExactlyOnce = client.contains("-eos");
         settings.put("application.id", group);
-        settings.put("group.protocol", "streams");
+        settings.put("group.protocol", client.endsWith("-classic") ? "classic" : "streams");
         settings.put("processing.guarantee", isExactlyOnce ? "exactly_once_v2" : "at_least_once");
         settings.put("default.key.serde", Serdes.StringSerde.class);
         settings.put("default.value.serde", Serdes.StringSerde.class);
@@ -70,14 +75,24 @@ public class JavaWorker {
         return streams::close;
     }
 
-    static Runnable startShareConsumer(String member, String group, Properties settings) {
+    static Runnable startConsumer(String member, String group, Properties settings, boolean isShared) {
         settings.put("group.id", group);
         AtomicBoolean isStopped = new AtomicBoolean();
+        Consumer<Function<Duration, ConsumerRecords<String, String>>> read = poll -> {
+            while (!isStopped.get()) {
+                poll.apply(Duration.ofMillis(100)).forEach(record -> reportRecord(member, record.key()));
+            }
+        };
         new Thread(() -> {
-            try (var consumer = new KafkaShareConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
-                consumer.subscribe(List.of("input"));
-                while (!isStopped.get()) {
-                    consumer.poll(Duration.ofMillis(100)).forEach(record -> reportRecord(member, record.key()));
+            var text = new StringDeserializer();
+            try (var share = isShared ? new KafkaShareConsumer<>(settings, text, text) : null;
+                    var classic = isShared ? null : new KafkaConsumer<>(settings, text, text)) {
+                if (isShared) {
+                    share.subscribe(List.of("input"));
+                    read.accept(share::poll);
+                } else {
+                    classic.subscribe(List.of("input"));
+                    read.accept(classic::poll);
                 }
             } catch (RuntimeException error) {
                 System.out.println(member + " failed " + error);

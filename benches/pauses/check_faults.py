@@ -17,13 +17,14 @@ from traffic import Traffic
 from workers import PARTITIONS, Progress, Worker
 
 # Each client has a group of the same name, with a member for each role. Each role has its own proxy.
-CLIENTS = ["confluent-kafka", "streams", "streams-eos", "share"]
+CLIENTS = ["confluent-kafka", "streams-eos", "share", "java", "confluent-kafka-classic", "streams-eos-classic"]
 ROLES = ["witness", "victim"]
-# The victim of this additional exactly-once group nearly always has an open transaction.
-LONG_GROUP = "long-transactions"
+EXACTLY_ONCE_CLIENTS = [client for client in CLIENTS if "-eos" in client]
+# The victims of these additional groups nearly always have an open transaction.
+LONG_GROUPS = {f"long-{client}": client for client in EXACTLY_ONCE_CLIENTS}
 LONG_SETTINGS = ["commit.interval.ms=10000", "transaction.timeout.ms=120000"]
 # A removal follows its cause within this time.
-REMOVAL_DELAY_S = 4
+REMOVAL_DELAY_S = 11
 # The longest reconnect backoff of librdkafka.
 RECONNECT_S_MAX = 10
 # Well below both the session timeout of 45 s and the long transaction timeout.
@@ -50,7 +51,7 @@ class Deployment:
 
         self.proxies = {"witness": Proxy(port + 3, port + 1), "victim": Proxy(port + 4, port + 2)}
         self.progress = Progress()
-        self.traffic = Traffic(stack, f"{HOST}:{port}", ["streams-eos", LONG_GROUP], self.progress)
+        self.traffic = Traffic(stack, f"{HOST}:{port}", [*EXACTLY_ONCE_CLIENTS, *LONG_GROUPS], self.progress)
         self.workers: dict[tuple[str, str], Worker] = {}
         for client in CLIENTS:
             for role, proxy in self.proxies.items():
@@ -142,7 +143,7 @@ def check_harmless_faults(deployment: Deployment) -> None:
 
 def check_cut_member(deployment: Deployment) -> None:
     deployment.new_log()
-    cut(deployment, ["victim"], 6, reset=True)
+    cut(deployment, ["victim"], 7, reset=True)
     log, deadline = "", time.time() + TAKEOVER_S_MAX
     while set(groups_with("member joined", log)) != set(CLIENTS) and time.time() < deadline:
         time.sleep(0.1)
@@ -150,21 +151,23 @@ def check_cut_member(deployment: Deployment) -> None:
     deployment.wait_for_all_members()
     removed, joined = groups_with("member removed", log), groups_with("member joined", log)
     is_met = removed == sorted(CLIENTS) and set(joined) == set(CLIENTS)
-    deployment.expect(is_met, "a member that is cut off for 6 s rejoins", f"removed {removed}, joined {joined}")
+    deployment.expect(is_met, "a member that is cut off for 7 s rejoins", f"removed {removed}, joined {joined}")
 
 
 def check_killed_members(deployment: Deployment) -> None:
     progress = deployment.progress
-    deployment.workers["streams-eos", "witness"].send("start", f"{LONG_GROUP}-witness", LONG_GROUP)
-    deployment.workers["streams-eos", "victim"].send("start", f"{LONG_GROUP}-victim", LONG_GROUP, *LONG_SETTINGS)
-    # Output shows that the victim has committed. Its next transaction begins with the next record.
-    progress.wait(f"{LONG_GROUP}-victim", 0, PARTITIONS // 2)
+    for group, client in LONG_GROUPS.items():
+        deployment.workers[client, "witness"].send("start", f"{group}-witness", group)
+        deployment.workers[client, "victim"].send("start", f"{group}-victim", group, *LONG_SETTINGS)
+    # Output shows that a victim has committed. Its next transaction begins with the next record.
+    for group in LONG_GROUPS:
+        progress.wait(f"{group}-victim", 0, PARTITIONS // 2)
     time.sleep(2)
     deployment.new_log()
     killed = time.time()
     deployment.signal_victims(signal.SIGKILL)
 
-    groups = [*CLIENTS, LONG_GROUP]
+    groups = [*CLIENTS, *LONG_GROUPS]
     seconds = {group: progress.wait(f"{group}-witness", killed) - killed for group in groups}
     log = deployment.new_log()
     for group in groups:
@@ -172,9 +175,10 @@ def check_killed_members(deployment: Deployment) -> None:
         observation = f"removed {removals}, the survivor has all partitions after {seconds[group]:.1f} s"
         is_met = removals == 1 and seconds[group] < TAKEOVER_S_MAX
         deployment.expect(is_met, f"a killed member of {group} is removed early", observation)
-    reasons = re.findall(rf'transaction aborted transactional_id="{LONG_GROUP}.* reason="(.*)"', log)
-    is_met = any("member was removed" in reason for reason in reasons)
-    deployment.expect(is_met, "its open transaction is aborted", str(reasons))
+    for group in LONG_GROUPS:
+        reasons = re.findall(rf'transaction aborted transactional_id="{group}-[0-9a-f]{{8}}-.* reason="(.*)"', log)
+        is_met = any("member was removed" in reason for reason in reasons)
+        deployment.expect(is_met, f"the open transaction of {group} is aborted", str(reasons))
 
 
 def check_output(deployment: Deployment) -> None:

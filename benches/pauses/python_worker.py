@@ -1,4 +1,4 @@
-"""Runs confluent-kafka consumers: python_worker.py BOOTSTRAP. `Worker` in workers.py has the commands."""
+"""Runs confluent-kafka consumers: python_worker.py BOOTSTRAP CLIENT. `Worker` in workers.py has the commands."""
 
 import os
 import sys
@@ -14,7 +14,8 @@ def report(*words: object) -> None:
 
 
 def consume(stop: threading.Event, member: str, group: str, *more_settings: str) -> None:
-    settings = {"bootstrap.servers": sys.argv[1], "group.id": group, "group.protocol": "consumer", "client.id": member}
+    protocol = "classic" if sys.argv[2].endswith("-classic") else "consumer"
+    settings = {"bootstrap.servers": sys.argv[1], "group.id": group, "group.protocol": protocol, "client.id": member}
     consumer = Consumer({**settings, **dict(setting.split("=") for setting in more_settings)})
     consumer.subscribe(["input"])
     while not stop.is_set():

@@ -5,6 +5,7 @@ import sys
 import threading
 import time
 from collections import defaultdict
+from collections.abc import Sequence
 from contextlib import ExitStack
 from functools import cache
 from pathlib import Path
@@ -12,6 +13,8 @@ from pathlib import Path
 from processes import ROOT, launch, new_directory
 
 HERE = Path(__file__).resolve().parent
+INTEROP = ROOT / "tests/interop"
+INTEROP_CLIENTS = ["kafka-python", "aiokafka", "kafkajs", "franz-go", "sarama", "kafka-go"]
 PARTITIONS = 4
 TIMEOUT_S = 120
 
@@ -45,19 +48,25 @@ class Progress:
 
 
 class Worker:
-    """A process that runs members of one client: `confluent-kafka`, `streams`, `streams-eos` or `share`.
+    """A process that runs members of a Java client or of confluent-kafka. `prefix` is a command to run it with.
 
     It reads the commands `start MEMBER GROUP [SETTING=VALUE]...` and `stop MEMBER`. It prints
     `MEMBER record PARTITION MILLISECONDS` and `MEMBER failed TEXT`.
     """
 
-    def __init__(self, stack: ExitStack, client: str, bootstrap: str, progress: Progress, log: Path) -> None:
-        if client == "confluent-kafka":
-            command = [sys.executable, f"{HERE}/python_worker.py", bootstrap]
+    def __init__(
+        self, stack: ExitStack, client: str, bootstrap: str, progress: Progress, log: Path, prefix: Sequence[str] = ()
+    ) -> None:
+        if client.startswith("confluent-kafka"):
+            command = [sys.executable, f"{HERE}/python_worker.py"]
         else:
-            command = ["java", f"-Djava.io.tmpdir={log.parent}", *_java_options(), "JavaWorker", bootstrap, client]
-        self.process = launch(stack, command, log)
+            command = ["java", f"-Djava.io.tmpdir={log.parent}", *_java_options(), "JavaWorker"]
+        self.process = launch(stack, [*prefix, *command, bootstrap, client], log)
         threading.Thread(target=self._read, args=[progress], daemon=True).start()
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.process.wait()
 
     def send(self, *words: str) -> float:
         """Sends a command, and returns the time."""
@@ -75,10 +84,54 @@ class Worker:
                     progress.failures[member] = " ".join(text)
 
 
+class InteropWorker:
+    """Obeys the same commands with a member program of the interop tests. Each member is a process of its own, and has
+    its library's default client id."""
+
+    def __init__(self, stack: ExitStack, client: str, bootstrap: str, progress: Progress, log: Path) -> None:
+        self._command = ["env", "AUTO_COMMIT=1", "DEFAULT_TIMEOUTS=1", *_member_program(client), bootstrap, "classic"]
+        self._stack, self._progress, self._log = stack, progress, log
+        self._processes: dict[str, subprocess.Popen[str]] = {}
+
+    def send(self, command: str, member: str, group: str = "", *_settings: str) -> float:
+        now = time.time()
+        if command == "start":
+            process = launch(self._stack, [*self._command, group, member, "input"], self._log)
+            self._processes[member] = process
+            print(file=process.stdin, flush=True)
+            threading.Thread(target=self._read, args=[process], daemon=True).start()
+        elif stdin := self._processes.pop(member).stdin:
+            stdin.close()
+        return now
+
+    def kill(self) -> None:
+        for process in self._processes.values():
+            process.kill()
+            process.wait()
+
+    def _read(self, process: subprocess.Popen[str]) -> None:
+        assert process.stdout
+        for line in process.stdout:
+            match line.split():
+                case [member, "read", partition, *_]:
+                    self._progress.times[member][int(partition.removeprefix("input/"))].append(time.time())
+
+
+def _member_program(client: str) -> list[str]:
+    if client == "kafkajs":
+        subprocess.run(["npm", "install", "--silent", "--no-package-lock"], cwd=INTEROP / "node", check=True)
+        return ["node", f"{INTEROP}/node/member.js"]
+    if client in ("kafka-python", "aiokafka"):
+        return [sys.executable, f"{INTEROP}/python/member_{client.replace('-', '_')}.py"]
+    program = ROOT / "target/pauses/go-client"
+    subprocess.run(["go", "build", "-buildvcs=false", "-o", program], cwd=INTEROP / "go", check=True)
+    return [str(program), "member" if client == "franz-go" else client]
+
+
 @cache
 def _java_options() -> list[str]:
     """Compiles the Java worker with the jars of the interop tests."""
-    project = ROOT / "tests/interop/java"
+    project = INTEROP / "java"
     if not (project / "target/lib").is_dir():
         subprocess.run(["mvn", "-q", "-B", "-f", project, "package"], check=True)
     classes = new_directory("classes")

@@ -290,14 +290,15 @@ config_table! {
         group_min_session_timeout_ms: i32 = "group.min.session.timeout.ms", "6000", Bounds::Any, fixed;
         /// Maximum session timeout that a classic group member may request, in milliseconds.
         group_max_session_timeout_ms: i32 = "group.max.session.timeout.ms", "1800000", Bounds::Any, fixed;
-        /// Time that the first rebalance of an empty classic group waits for more members, in milliseconds.
+        /// Time that the first rebalance of an empty classic group waits for more members, in milliseconds. Unless this
+        /// is set, most groups of consumers wait only 200 ms.
         group_initial_rebalance_delay_ms: i32 = "group.initial.rebalance.delay.ms", "3000", Bounds::Any, fixed;
         /// Maximum number of members in a classic group.
         group_max_size: i32 = "group.max.size", "2147483647", Bounds::AtLeast(1), fixed;
 
-        // Consumer, share and streams groups
-        /// Whether a member whose client has closed its connections is removed or replaced before its session timeout.
-        /// With `false`, only the session timeout removes it, as in Kafka.
+        // All group types
+        /// Whether a disconnected member is removed or replaced before its session timeout. With `false`, only the session
+        /// timeout removes it, and classic groups have Kafka's timing.
         group_disconnect_detection_enable: bool = "group.disconnect.detection.enable", "true", Bounds::Any, dynamic, internal;
 
         // Consumer groups (KIP-848)
