@@ -137,7 +137,8 @@ def check_harmless_faults(deployment: Deployment) -> None:
         fault(deployment)
         seconds = deployment.wait_for_all_members()
         time.sleep(REMOVAL_DELAY_S)
-        removed = groups_with("member removed", deployment.new_log())
+        # A client whose transaction has timed out gives up its member id, and replaces itself.
+        removed = groups_with("member removed: (?!its instance has restarted)", deployment.new_log())
         deployment.expect(not removed, f"{name} removes nobody", f"removed {removed}, all work after {seconds:.1f} s")
 
 

@@ -24,7 +24,7 @@ metrics! {
     /// The request and connection metrics. Their label values are the names of supported APIs and of error codes.
     pub struct RequestMetrics {
         pub(super) seconds: HistogramVec["api"] = "streamkeeper_request_duration_seconds",
-            "Time from receiving a complete request until its response is ready, by API", buckets = LATENCY_BUCKETS;
+            "Time from receiving a complete request until its response is ready, by API. A held heartbeat counts as 0", buckets = LATENCY_BUCKETS;
         pub(super) errors: IntCounterVec["api", "error"] = "streamkeeper_request_errors_total",
             "Responses that contain an error code at any level, by API and error", initial = DISK_ERRORS;
         kafka_requests: IntCounterVec["request"] = "kafka_network_requestmetrics_requests_total",

@@ -30,6 +30,7 @@ struct Settings {
     session_ms: i32,
     interval_ms: i64,
     is_static: bool,
+    setup_ms: i32,
 }
 
 const PLAIN: Settings = Settings {
@@ -39,6 +40,7 @@ const PLAIN: Settings = Settings {
     session_ms: 45_000,
     interval_ms: 3_000,
     is_static: false,
+    setup_ms: 0,
 };
 const JAVA: Settings = Settings { library: Some(Library::Java), ..PLAIN };
 const STREAMS: Settings = Settings { protocol: "stream", ..JAVA };
@@ -104,7 +106,8 @@ impl Group {
     fn send<R>(&mut self, name: &'static str, version: i16, request: R, input: fn(crate::RequestContext<R>) -> Input) {
         let Client { connection, identity, settings, .. } = *self.client(name);
         let connection = Connection::new(ConnectionId(connection), identity);
-        self.harness.connection = Some(Connection { pipelining_library: settings.library, ..connection });
+        self.harness.connection =
+            Some(Connection { pipelining_library: settings.library, setup_ms: settings.setup_ms, ..connection });
         self.harness.client_id = format!("{name}-StreamThread-1-consumer");
         let (to, result) = self.harness.send(version, request, input);
         self.pending.insert(to, name);
@@ -304,6 +307,18 @@ fn member_with_work_gets_ten_seconds_if_no_fetching_connection_closes() {
         group.start("b", 2, JAVA);
         group.run(7_500);
         group.disconnect("b", false);
+        assert_eq!(group.ms_until_stable(&["a"]), expected_ms);
+    }
+}
+
+#[test]
+fn member_that_joins_from_afar_has_longer_to_reconnect() {
+    let distant = Settings { setup_ms: 2_000, ..JAVA };
+    for (at_join, expected_ms) in [(distant, 13_500), (JAVA, 4_500)] {
+        let mut group = Group::of_two(at_join, &[]);
+        group.client("b").settings = distant;
+        group.run(3_000);
+        group.kill("b");
         assert_eq!(group.ms_until_stable(&["a"]), expected_ms);
     }
 }

@@ -135,16 +135,16 @@ impl Presence {
         let key = (group_id.clone(), member_id.clone());
         let member = self.members.entry(key.clone()).or_default();
         let previous = member.link;
-        let is_connected = matches!(previous, Link::Open { .. });
-        // franz-go joins on a connection of its own, which shows the distance better.
-        member.setup_ms = if is_connected { member.setup_ms.min(connection.setup_ms) } else { connection.setup_ms };
-
         let timing = member.classic.get_or_insert_default();
-        let heartbeat_at = timing.heartbeat_at.take().filter(|_| is_connected);
+        let heartbeat_at = timing.heartbeat_at.take().filter(|_| matches!(previous, Link::Open { .. }));
         timing.witness_until = env.now.plus_ms(CLASSIC_INTERVAL_MS + CLASSIC_RECONNECT_MS);
         match kind {
-            // The member sends nothing while its request is parked.
-            ClassicKind::ExpectedJoin | ClassicKind::Rebalance => timing.witness_until = TimestampMs(i64::MAX),
+            ClassicKind::ExpectedJoin | ClassicKind::Rebalance => {
+                // The member sends nothing while its request is parked.
+                timing.witness_until = TimestampMs(i64::MAX);
+                // Only these requests show the distance. A client may wait before it sends a heartbeat.
+                member.setup_ms = connection.setup_ms;
+            }
             ClassicKind::Heartbeat => {
                 timing.interval_ms = heartbeat_at.map_or(timing.interval_ms, |at| env.now.0 - at.0);
                 timing.heartbeat_at = Some(env.now);
