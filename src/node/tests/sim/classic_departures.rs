@@ -98,7 +98,7 @@ impl ClassicModel {
             ConnectionEvent::Silent(id, silence_ms) => (id, Moment { at: now.at - silence_ms, ..now }),
             ConnectionEvent::Resumed(_) => return,
         };
-        if let Some(link) = self.links.get_mut(&id) {
+        if let Some(link) = self.links.get_mut(&id).filter(|link| !link.is_closed) {
             // A close does not restart the grace of a silent member.
             link.lost = Some(Moment { at: link.lost.map_or(lost.at, |earlier| earlier.at), ..lost });
             link.is_closed = matches!(event, ConnectionEvent::Closed(_));
@@ -147,7 +147,7 @@ impl ClassicModel {
                 };
                 has_evidence && !link.process.is_static && member.accepted_count < since.input_count
             });
-            assert!(is_justified, "{cause:?} at {now} lacks evidence: {member:?} {:#?}", self.links);
+            assert!(is_justified, "{cause:?} at {now} lacks evidence: {member:?}");
             coverage.hit(match cause {
                 Cause::Replaced(_) => "a classic member is replaced",
                 Cause::Disconnected(_) => "a classic member is removed for its closed connections",

@@ -102,6 +102,7 @@ struct InFlightRequest {
     taken_at: Option<i64>,
     /// The deadline for the reply.
     deadline: i64,
+    may_be_held: bool,
     outcome: oneshot::Receiver<Outcome<Cluster>>,
 }
 
@@ -271,15 +272,16 @@ impl Node {
         self.last_reply_id += 1;
         let to = ReplyTo(self.last_reply_id);
         let (sender, outcome) = oneshot::channel();
+        let mut input = (request.make_input)(to);
         let deadline = self.frozen_until.max(self.now) + REPLY_MS_MAX + request.parked_ms_max;
         self.in_flight.push(InFlightRequest {
             id: caller,
             member_id: request.member_id.clone(),
             taken_at: None,
             deadline,
+            may_be_held: matches!(input, Input::Coordinator(coordinator::Input::Heartbeat(_))),
             outcome,
         });
-        let mut input = (request.make_input)(to);
         self.undecided.push_back(from.map_or(Traffic::OtherRequest, |from| from.attach(caller, &mut input)));
         self.inbox.push(Submission { caller: Some((to, sender)), ..Submission::of(input) });
         self.woken_at.get_or_insert(self.now);
@@ -302,8 +304,9 @@ impl Node {
         self.inbox.len() + self.batcher.backlog_len()
     }
 
+    /// In a stable classic group, some heartbeat may be held at all times.
     pub(super) fn has_replied_to_all(&self) -> bool {
-        self.in_flight.is_empty()
+        self.in_flight.iter().all(|request| request.may_be_held)
     }
 
     /// Returns the session events since the last call.
@@ -455,8 +458,8 @@ impl Node {
         let mut replies = Vec::new();
         let now = self.now;
         let events = &mut self.session_events;
-        self.in_flight.retain_mut(
-            |InFlightRequest { id: caller, member_id, taken_at, deadline, outcome }| match outcome.try_recv() {
+        self.in_flight.retain_mut(|InFlightRequest { id: caller, member_id, taken_at, deadline, outcome, .. }| {
+            match outcome.try_recv() {
                 Ok(outcome) => {
                     assert!(!matches!(outcome, Err(Unavailable::Panicked)), "a decision panicked");
                     if let Some(sender_id) = member_id.take()
@@ -475,8 +478,8 @@ impl Node {
                     true
                 }
                 Err(TryRecvError::Closed) => panic!("{caller:?} will never get a reply"),
-            },
-        );
+            }
+        });
         replies
     }
 }
