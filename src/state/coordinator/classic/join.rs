@@ -229,11 +229,11 @@ impl GroupUpdate<'_> {
         self.group.new_member_added = true;
         self.group.insert(live::Member::new(metadata, Some(caller)));
         self.arm_session(member_id, NEW_MEMBER_JOIN_TIMEOUT_MS);
+        self.note_request(member_id, context.connection, ClassicKind::ExpectedJoin);
         if let Some(predecessor) = context.connection.and_then(|connection| self.predecessor(connection.client_hash)) {
             self.record_cause(Cause::Replaced(truncated_id(&predecessor)));
             self.remove_member(&predecessor);
         }
-        self.note_request(member_id, context.connection, ClassicKind::ExpectedJoin);
         self.rebalance();
         self.account_unstored(member_id);
     }

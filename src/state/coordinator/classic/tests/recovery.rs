@@ -46,6 +46,7 @@ const JAVA: Settings = Settings { library: Some(Library::Java), ..PLAIN };
 const STREAMS: Settings = Settings { protocol: "stream", ..JAVA };
 
 /// An eager member that revokes in no time.
+#[derive(Clone)]
 struct Client {
     settings: Settings,
     member_id: String,
@@ -222,6 +223,21 @@ impl Group {
         self.client(name).connection = self.last_connection;
     }
 
+    /// Gets a member id that starts with `c`, and closes the connection before using it.
+    fn abandon_pending_id(&mut self, identity: u64) -> String {
+        self.harness.connection = Some(Connection::new(ConnectionId(50), identity));
+        self.harness.client_id = "c".to_owned();
+        let request = message!(JoinGroupRequest {
+            group_id: "g".into(),
+            session_timeout_ms: 45_000,
+            protocol_type: "consumer".into(),
+            protocols: vec![message!(JoinGroupRequestProtocol { name: "range".into() })],
+        });
+        let (Response::JoinGroup(response), _) = self.harness.call(5, request, Input::JoinGroup) else { panic!() };
+        self.close(50, identity, false, false);
+        response.member_id.to_string()
+    }
+
     fn kill(&mut self, name: &str) {
         self.disconnect(name, true);
     }
@@ -339,17 +355,7 @@ fn member_that_dies_with_a_parked_join_or_a_pending_id_is_removed() {
     let mut group = Group::of_two(PLAIN, &[]);
     group.start("c", 3, PLAIN);
     group.disconnect("c", false);
-    // The id that this join gets is never used.
-    group.harness.connection = Some(Connection::new(ConnectionId(50), 4));
-    let protocols = vec![message!(JoinGroupRequestProtocol { name: "range".into() })];
-    let request = message!(JoinGroupRequest {
-        group_id: "g".into(),
-        session_timeout_ms: 45_000,
-        protocol_type: "consumer".into(),
-        protocols: protocols,
-    });
-    group.harness.call(5, request, Input::JoinGroup);
-    group.close(50, 4, false, false);
+    group.abandon_pending_id(4);
     assert_eq!(group.ms_until_stable(&["a", "b"]), 4_500);
 }
 
@@ -427,6 +433,23 @@ fn restarted_process_replaces_one_predecessor_at_once() {
     assert!(group.has_cause(Cause::Replaced, "a"));
     group.start("d", 1, JAVA);
     assert_eq!(group.ms_until_stable(&["c", "d", "stranger"]), 0);
+}
+
+#[test]
+fn pending_member_that_reconnects_does_not_replace_itself() {
+    let mut group = Group::of_two(JAVA, &[]);
+    let member_id = group.abandon_pending_id(3);
+    group.clients.insert("c", Client { member_id, connection: 51, identity: 3, ..group.clients["b"].clone() });
+    group.join("c");
+    assert_eq!(group.ms_until_stable(&["a", "b", "c"]), 0);
+    assert!(
+        !group
+            .harness
+            .soft
+            .take_new_decisions("g")
+            .flat_map(|entry| &entry.causes)
+            .any(|cause| matches!(cause, Cause::Replaced(_)))
+    );
 }
 
 #[test]
