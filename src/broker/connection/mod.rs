@@ -14,6 +14,7 @@
 //! The connection estimates the [`cost`] of each step of a request in advance. Long steps run on a blocking thread
 //! ([`offload`]).
 
+mod evidence;
 mod host_watch;
 mod intercepted;
 mod output;
@@ -32,12 +33,11 @@ use futures_util::FutureExt;
 use futures_util::future::OptionFuture;
 use streamkeeper_node::metrics::{RequestMetrics, RequestTimer};
 use streamkeeper_node::work::{Outcome, Work};
-use streamkeeper_node::{CloseNotice, Input, RequestKind, Slot, Turn};
+use streamkeeper_node::{RequestKind, Slot, Turn};
 use streamkeeper_platform::budget::{Flow, Pool, Purpose};
 use streamkeeper_protocol::apis::Header;
 use streamkeeper_protocol::errors::error_names;
 use streamkeeper_protocol::{ApiKey, Request, Response, WireError};
-use streamkeeper_state::coordinator::{self, ConnectionEvent};
 use tokio::io::AsyncReadExt;
 use tokio::time::{Instant, Sleep};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
@@ -258,30 +258,6 @@ impl<S: ClientStream> Connection<S> {
         reason
     }
 
-    fn report_close(&self) {
-        let pending = self.in_flight.iter().map(|request| request.api);
-        if let Some(closed) = self.context.used_for.closed(self.context.connection, self.context.client_hash, pending) {
-            self.report(closed);
-        }
-    }
-
-    fn report(&self, event: ConnectionEvent) {
-        let input = move || Input::Coordinator(coordinator::Input::Connection(event));
-        drop(CloseNotice::new(self.context.handle(), &self.context.stop, input));
-    }
-
-    /// Notes that the connection carries a request of this API.
-    fn note_use(&mut self, api: ApiKey) {
-        self.context.commit_habits.add(api, self.last_activity);
-        let had_member = self.context.used_for.has_member;
-        self.context.used_for.add(api, self.context.shared.handle.now());
-        if self.context.used_for.has_fetched {
-            self.host_watch = None;
-        } else if self.context.used_for.has_member && !had_member {
-            self.host_watch = self.stream.socket().and_then(|socket| HostWatch::start(self.context.connection, socket));
-        }
-    }
-
     async fn serve(&mut self) -> CloseReason {
         loop {
             self.dispatch().await;
@@ -446,6 +422,7 @@ impl<S: ClientStream> Connection<S> {
         let Received { api, header, mut body, cost: RequestCost { frame_bytes, elements, .. } } = received;
         self.context.version = header.version;
         self.context.frame_bytes = frame_bytes;
+        self.context.commit_habits.add(api, self.last_activity);
         self.note_use(api);
         if api == ApiKey::SaslHandshake && self.sasl.is_none() {
             self.context.log_rejection(rejection_log::SASL_NOT_ENABLED);

@@ -82,6 +82,7 @@ fn field<const N: usize>(bytes: &[u8], position: usize) -> Option<[u8; N]> {
 }
 
 #[cfg(test)]
+#[allow(clippy::disallowed_methods, reason = "the kernel has its own clock")]
 mod tests {
     use std::io::Write;
     use std::net::{TcpListener, TcpStream};

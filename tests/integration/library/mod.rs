@@ -20,6 +20,7 @@ mod fixture;
 #[cfg(unix)]
 mod fixture_groups;
 mod fixture_schemas;
+mod held_heartbeats;
 mod held_joins;
 mod openapi;
 mod records;
