@@ -5,6 +5,7 @@ use std::sync::Arc;
 use streamkeeper_base::types::{GroupId, MemberId, MetadataImage, TimestampMs};
 
 use super::members::history::Cause;
+use super::members::timers;
 use super::streams::StreamsGroup;
 use super::{
     ClassicGroupState, ConsumerGroupState, Coordinator, GroupCounts, GroupKind, GroupLabel, GroupType, Soft, TimerKey,
@@ -104,6 +105,12 @@ impl Soft {
             .flat_map(|history| &history.decisions)
             .filter(move |entry| entry.at == now)
             .flat_map(|entry| &entry.causes)
+    }
+
+    /// Whether the member is disconnected, has sent nothing since a restart, or has missed heartbeats.
+    pub fn is_unresponsive(&self, group: &GroupId, member: &MemberId, env: &crate::Env) -> bool {
+        self.presence.is_replaceable(env, group, member)
+            || timers::missed_heartbeats(&self.timers, &timers::session(group, member), env.now).is_some()
     }
 
     /// The members whose sessions have expired by `now`.

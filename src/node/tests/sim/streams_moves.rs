@@ -24,6 +24,8 @@ pub(super) struct Copies {
     config: Option<GroupConfig>,
     members: BTreeSet<MemberId>,
     counts: BTreeMap<WorkUnit, usize>,
+    /// The caught-up standbys, with their members.
+    standbys: Vec<(WorkUnit, MemberId)>,
     /// The tasks whose active replica has caught up, with its process.
     running: BTreeMap<WorkUnit, String>,
     /// Whether a task has more standbys than are configured, so that the next assignment drops one.
@@ -61,8 +63,13 @@ impl Copies {
         let copies_max = 1 + usize::try_from(config.streams_num_standby_replicas).unwrap();
         for (task, count) in &self.counts {
             let next_count = next.counts.get(task).copied().unwrap_or(0);
+            // An excess standby whose member does not respond cannot take over, so it is the one to drop.
+            let is_dropped = |(standby, member): &&(WorkUnit, MemberId)| {
+                standby == task && engine.coordinator.soft.is_unresponsive(&group_id.into(), member, &engine.env)
+            };
+            let excused = self.standbys.iter().filter(|_| self.has_excess_standbys).filter(is_dropped).count();
             assert!(
-                next_count >= *count || *count > copies_max,
+                next_count + excused >= *count || *count > copies_max,
                 "{task:?} of {group_id} went from {count} to {next_count} copies"
             );
         }
@@ -105,7 +112,8 @@ impl Copies {
                 copies.running.insert(task, member.metadata.process_id.to_string());
             }
             for task in units(&member.target.standby).filter(|task| is_copy(member, task)) {
-                *copies.counts.entry(task).or_default() += 1;
+                *copies.counts.entry(task.clone()).or_default() += 1;
+                copies.standbys.push((task, member.id.clone()));
             }
         }
         copies
