@@ -5,8 +5,6 @@
 //! while a setup request is pending, and no heartbeat or group request while a heartbeat or a join is. The time from such a request to the next is
 //! therefore at least a round trip, and the shortest of these times is the estimate.
 
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
-
 use streamkeeper_base::types::TimestampMs;
 use streamkeeper_protocol::ApiKey;
 use streamkeeper_state::coordinator::{ClosedConnection, ConnectionEvent};
@@ -100,11 +98,6 @@ const fn is_heartbeat(api: ApiKey) -> bool {
         api,
         Heartbeat | ConsumerGroupHeartbeat | ShareGroupHeartbeat | StreamsGroupHeartbeat | DraftStreamsGroupHeartbeat
     )
-}
-
-/// Hashes what identifies a client across its connections.
-pub fn client_hash(identity: impl Hash) -> u64 {
-    BuildHasherDefault::<DefaultHasher>::new().hash_one(identity)
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use streamkeeper_base::types::{Authorizer, Principal, TimestampMs};
 use streamkeeper_node::history::Requester;
-use streamkeeper_node::{Handle, next_connection_id};
+use streamkeeper_node::{Handle, client_hash, next_connection_id};
 use streamkeeper_protocol::StrBytes;
 use streamkeeper_protocol::messages::{ApiVersionsRequest, FetchRequest, MetadataRequest, MetadataResponse};
 use streamkeeper_state::{Connection, ConnectionId, Library, ReplyTo, RequestContext};
@@ -18,7 +18,7 @@ use super::recent_fetches::{Arrival, FetchClient, Fetched, Fetcher};
 use super::share_connection::ShareConnection;
 use super::waiting_since::WaitingSince;
 use super::{Endpoint, Shared};
-use crate::connection_use::{ConnectionUse, client_hash};
+use crate::connection_use::ConnectionUse;
 
 /// The context of one request.
 #[derive(Clone)]

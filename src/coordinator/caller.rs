@@ -5,7 +5,7 @@ use std::sync::Arc;
 use streamkeeper_base::types::{Authorizer, ErrorCode, GroupId};
 use streamkeeper_protocol::errors::error_response;
 use streamkeeper_protocol::{Request, Response, messages};
-use streamkeeper_runtime::close_notice::{CloseNotice, next_connection_id};
+use streamkeeper_runtime::close_notice::{CloseNotice, client_hash, next_connection_id};
 use streamkeeper_runtime::standalone::Standalone;
 use streamkeeper_runtime::{Input, Unavailable};
 use streamkeeper_state::coordinator::{ClosedConnection, ConnectionEvent, Input as Groups};
@@ -36,11 +36,11 @@ impl Caller {
     }
 
     pub(crate) fn connect(shared: Arc<Shared>, client_id: &str, client_host: &str) -> Self {
-        let id = next_connection_id();
+        let (id, client_hash) = (next_connection_id(), client_hash((client_host, client_id)));
         // A caller stands for all of a client's connections, so its end is as sure a sign as that of a fetching one.
-        let closed = ClosedConnection { id, client_hash: id.0, has_fetched: true, has_pending_heartbeat: false };
+        let closed = ClosedConnection { id, client_hash, has_fetched: true, has_pending_heartbeat: false };
         let notice = shared.notice(Groups::Connection(ConnectionEvent::Closed(closed)));
-        let connection = Some((Connection::new(id, id.0), notice));
+        let connection = Some((Connection::new(id, client_hash), notice));
         Self { shared, client_id: client_id.into(), client_host: client_host.into(), connection }
     }
 

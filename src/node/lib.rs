@@ -48,7 +48,7 @@ pub use calls::AppendReply;
 pub use engine::{Cluster, ClusterInput, ClusterReply, Engine};
 pub use handle::Handle;
 pub use lifecycle::{LoadedRuntime, OpenedRuntime, Runtime};
-pub use streamkeeper_runtime::close_notice::next_connection_id;
+pub use streamkeeper_runtime::close_notice::{client_hash, next_connection_id};
 pub use streamkeeper_runtime::disk_space::{DiskMonitor, default_floor_bytes};
 pub use streamkeeper_runtime::{
     BusyTime, Durability, Expiry, Loaded, OpenError, Options, RequestKind, Status, Turn, Unavailable, blocking,

@@ -1,5 +1,6 @@
 //! Identifies a client's connection, and tells the runtime that it has closed.
 
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use streamkeeper_state::ConnectionId;
@@ -10,6 +11,11 @@ use crate::{Extension, Handle, Input};
 pub fn next_connection_id() -> ConnectionId {
     static NEXT: AtomicU64 = AtomicU64::new(0);
     ConnectionId(NEXT.fetch_add(1, Ordering::Relaxed))
+}
+
+/// Hashes what identifies a client across its connections.
+pub fn client_hash(identity: impl Hash) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::new().hash_one(identity)
 }
 
 /// Submits an input when it is dropped.

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use streamkeeper::Server;
 use streamkeeper::client::Client;
 use streamkeeper::protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use streamkeeper::protocol::messages::{
     ApiVersionsRequest, HeartbeatRequest, JoinGroupRequest, MetadataRequest, SyncGroupRequest,
 };
 use streamkeeper::protocol::{Response, message};
-use streamkeeper::{ErrorCode, Server};
+use streamkeeper::types::ErrorCode;
 
 use crate::support::kafka::{call, connect};
 
@@ -68,7 +69,7 @@ async fn shutdown_answers_a_held_heartbeat() {
     let server = Server::builder().start().await.expect("the server starts");
     let mut member = member_with_heartbeat(&server, "librdkafka").await;
     tokio::time::sleep(Duration::from_millis(500)).await;
-    server.shutdown().await.expect("the server stops");
+    server.stop().await.expect("the server stops");
     let Ok(Response::Heartbeat(response)) = member.receive().await else { panic!("no heartbeat response") };
     assert_eq!(response.error_code, ErrorCode::NotCoordinator.code());
 }

@@ -95,6 +95,8 @@ impl GroupUpdate<'_> {
             return Ok(());
         }
         self.group.check_member(&member_id, instance_id)?;
+        // An error for its held heartbeat would tell the client that it has lost its partitions.
+        self.release(&member_id);
         self.record_cause(Cause::Left(truncated_id(&member_id)));
         self.remove_and_rebalance(&member_id);
         Ok(())

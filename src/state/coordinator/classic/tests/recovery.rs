@@ -547,9 +547,25 @@ fn connection_ends_a_hold_and_a_client_that_gives_up_is_held_no_more() {
     group.deliver(result);
     assert!(!group.is_waiting("a") && group.is_waiting("b"));
 
-    group.disconnect("b", false);
-    group.heartbeat("b");
-    assert!(!group.is_waiting("b"));
+    for closes_fetches in [true, false] {
+        group.disconnect("b", closes_fetches);
+        group.heartbeat("b");
+        assert_eq!(group.is_waiting("b"), closes_fetches);
+        group.run(2_000);
+    }
+}
+
+#[test]
+fn held_heartbeat_of_a_leaving_member_succeeds() {
+    let mut group = Group::of_two(JAVA, &[]);
+    let request =
+        message!(LeaveGroupRequest { group_id: "g".into(), member_id: group.client("a").member_id.as_str().into() });
+    let (_, result) = group.harness.send(0, request, Input::LeaveGroup);
+    let codes = result.replies.iter().filter_map(|(to, response)| match response {
+        Response::Heartbeat(response) => Some((group.pending[to], response.error_code)),
+        _ => None,
+    });
+    assert_eq!(codes.collect::<Vec<_>>(), [("a", 0), ("b", ErrorCode::RebalanceInProgress.code())]);
 }
 
 #[test]

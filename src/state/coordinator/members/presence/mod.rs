@@ -242,9 +242,12 @@ impl Presence {
         if self.closed_fetchers.deadline(&client_hash).is_some() {
             let of_client = self.unconfirmed.extract_if((client_hash, 0)..=(client_hash, u64::MAX), |_, _| true);
             for (_, key) in of_client.collect::<Vec<_>>() {
-                if let Link::Closed { since, .. } = self.member_mut(&key).link
+                let member = self.member_mut(&key);
+                if let Link::Closed { since, .. } = member.link
                     && since.at >= env.now.plus_ms(-SAME_TIME_MS)
                 {
+                    // A held heartbeat was cut off with everything else. Its client has not given up on it.
+                    member.timed_out_at.take_if(|_| member.classic.is_some());
                     self.suspect(timers, key, since, Some(client_hash));
                 }
             }

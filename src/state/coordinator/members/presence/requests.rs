@@ -168,7 +168,7 @@ impl Presence {
         self.testify(timers, env, group_id, link);
     }
 
-    /// Whether the member's client has ever closed its link while a heartbeat was pending.
+    /// Whether the member's client has closed only its link while a heartbeat was pending.
     pub(in crate::coordinator) fn has_timed_out(&self, group_id: &GroupId, member_id: &MemberId) -> bool {
         self.members.get(&(group_id.clone(), member_id.clone())).is_some_and(|member| member.timed_out_at.is_some())
     }
