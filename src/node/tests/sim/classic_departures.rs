@@ -35,6 +35,7 @@ pub(super) struct ClassicModel {
 #[derive(Debug)]
 struct Link {
     group: GroupId,
+    actor: usize,
     process: Process,
     opened: Moment,
     has_joined: bool,
@@ -60,8 +61,12 @@ impl ClassicModel {
         coverage: &mut Coverage,
     ) {
         let (process, id) = (request.sender.process, request.sender.heartbeat);
-        let group = request.group.clone();
-        let opened = Link { group, process, opened: now, has_joined: false, lost: None, is_closed: false };
+        let (group, actor) = (request.group.clone(), request.id.0);
+        // A classic member that moves to another connection while its first one is open has been connected throughout.
+        let is_own = |link: &&Link| link.actor == actor && link.process.number == process.number && link.lost.is_none();
+        let earlier = self.links.values().find(is_own).filter(|_| process.is_classic());
+        let (opened, has_joined) = earlier.map_or((now, false), |link| (link.opened, link.has_joined));
+        let opened = Link { group, actor, process, opened, has_joined, lost: None, is_closed: false };
         let link = self.links.entry(id).or_insert(opened);
         link.has_joined |= matches!(request.kind, RequestKind::ClassicJoin | RequestKind::Heartbeat { epoch: 0 });
         if request.kind == RequestKind::ClassicJoin {
@@ -77,7 +82,7 @@ impl ClassicModel {
             self.departed.remove(&request.member);
         } else if is_commit && self.departed.contains(&request.member) {
             assert!(!is_accepted, "a member has committed after its departure: {request:?}");
-            coverage.hit("a commit of a removed classic member is rejected");
+            coverage.hit("a commit of a removed member is rejected");
         }
         let member = self.members.entry(request.member.clone()).or_default();
         member.links.insert(id);
@@ -151,7 +156,7 @@ impl ClassicModel {
             coverage.hit(match cause {
                 Cause::Replaced(_) => "a classic member is replaced",
                 Cause::Disconnected(_) => "a classic member is removed for its closed connections",
-                _ => "a classic member is removed for its silent host",
+                _ => "a member is removed for its silent host",
             });
         }
     }

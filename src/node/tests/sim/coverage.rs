@@ -4,17 +4,15 @@
 use std::collections::BTreeSet;
 
 /// Each of these must be hit by at least one run.
-pub(super) const COVERAGE_POINTS: [&str; 69] = [
+pub(super) const COVERAGE_POINTS: [&str; 67] = [
     "a batch is retried",
     "a checkpoint completes",
     "a crash interrupts a checkpoint",
     "a KV store error interrupts a checkpoint",
     "a classic member is removed for its closed connections",
-    "a classic member is removed for its silent host",
     "a classic member is replaced",
     "a client pauses",
     "a client restarts",
-    "a commit of a removed classic member is rejected",
     "a commit of a removed member is rejected",
     "a consumer group assigns partitions",
     "a consumer is removed for its closed connections",

@@ -52,8 +52,13 @@ impl World {
         if self.actor(actor).0.process().is_some_and(|process| process.number == open.process.number) {
             return;
         }
-        if self.chance_percent(LOST_HOST_PERCENT) {
-            self.sockets[actor].open = None;
+        self.end_process(actor);
+    }
+
+    fn end_process(&mut self, actor: usize) {
+        if self.chance_percent(LOST_HOST_PERCENT)
+            && let Some(open) = self.sockets[actor].open.take()
+        {
             self.report_after(actor, SILENCE_MS, ConnectionEvent::Silent(open.heartbeat, SILENCE_MS));
         }
         self.close_all(actor, false);
@@ -91,7 +96,7 @@ impl World {
                 let (client, ctx) = self.actor(member);
                 client.kill(downtime_ms.map(|ms| ctx.now + ms));
                 self.connections[member] = Connection::default();
-                self.close_all(member, false);
+                self.end_process(member);
             }
             ConnectionFault::Stall if outage_ms > SILENCE_MS && self.chance_percent(50) => {
                 // The member's packets are lost for a while, and its connections survive.

@@ -7,7 +7,7 @@
 //! rebalance delay, which is extended while new members keep arriving.
 
 use streamkeeper_base::types::{ErrorCode, MemberId};
-use streamkeeper_protocol::consumer::streams_process_id;
+use streamkeeper_protocol::consumer::{assigned_partitions, streams_process_id};
 
 use super::ClassicGroupState::{CompletingRebalance, Dead, Empty, PreparingRebalance, Stable};
 use super::live::{Member, STREAMS_PROTOCOL};
@@ -18,6 +18,9 @@ use super::update::GroupUpdate;
 use crate::Activity;
 use crate::coordinator::TimerKey;
 use crate::coordinator::members::history::{Cause, truncated_id};
+
+/// How often a dead member's open transaction is checked.
+const TRANSACTION_CHECK_MS: i64 = 200;
 
 impl GroupUpdate<'_> {
     /// Starts a rebalance or, if the group is already in the join phase, checks whether that phase can complete.
@@ -173,6 +176,11 @@ impl GroupUpdate<'_> {
             return self.maybe_complete_join();
         }
         let Some(member) = self.group.members().get(member_id) else { return };
+        if let Some(session_end) = self.presence.session_end(self.group_id, member_id).filter(|end| self.env.now < *end)
+            && self.would_stall_without(member)
+        {
+            return self.arm_session(member_id, TRANSACTION_CHECK_MS.min(session_end.0 - self.env.now.0));
+        }
         // A member with a parked request is not expected to heartbeat, so it stays. A new member is removed even though
         // its join is parked, because its client may have died unnoticed.
         let cause_of_death = self.presence.cause_of_death(self.group_id, member_id);
@@ -180,6 +188,19 @@ impl GroupUpdate<'_> {
             self.record_cause(cause_of_death.unwrap_or(Cause::SessionTimedOut)(truncated_id(member_id)));
             self.remove_and_rebalance(member_id);
         }
+    }
+
+    /// Whether removing a member would stop the others until a transaction ends. An eager consumer resumes none of its
+    /// partitions while one has a pending offset. Only the transactions of Kafka Streams are aborted with their members.
+    fn would_stall_without(&self, member: &Member) -> bool {
+        let Some(stored) = self.coordinator.groups.get(self.group_id) else { return false };
+        if self.group.state != Stable || stored.pending.is_empty() || self.group.is_streams_application() {
+            return false;
+        }
+        let assigned = assigned_partitions(&member.metadata.assignment.clone().into()).unwrap_or_default();
+        assigned.iter().any(|(topic, partitions)| {
+            partitions.iter().any(|partition| stored.pending.contains_by_name(&topic.as_str().into(), *partition))
+        })
     }
 
     fn member_ids(&self) -> Vec<MemberId> {

@@ -588,6 +588,28 @@ fn first_empty_assignment_of_a_cooperative_member_waits_for_the_second_round() {
 }
 
 #[test]
+fn dead_consumer_stays_until_its_transaction_or_its_session_ends_or_the_group_rebalances() {
+    let after_ten_seconds = || {
+        let mut group = Group::of_two(JAVA, &[]);
+        assert_eq!(group.commit("b"), ErrorCode::None);
+        group.kill("b");
+        group.run(10_100);
+        assert_eq!(group.members(), ["a", "b"]);
+        group
+    };
+    assert_eq!(after_ten_seconds().ms_until_stable(&["a"]), 33_900);
+
+    let mut group = after_ten_seconds();
+    let records = group.harness.coordinator.end_transaction(&group.harness.env.image, ProducerId(0), false);
+    group.harness.write_all(&records);
+    assert_eq!(group.ms_until_stable(&["a"]), 200);
+
+    let mut group = after_ten_seconds();
+    group.start("c", 3, JAVA);
+    assert_eq!(group.ms_until_stable(&["a", "c"]), 200);
+}
+
+#[test]
 fn transaction_of_a_dead_stream_thread_is_aborted() {
     let by_name = "g-abababab-abab-abab-abab-abababababab-1";
     for (settings, has_committed, expected) in

@@ -97,6 +97,8 @@ struct Member {
     setup_ms: i32,
     has_work: bool,
     waiting_since: Option<TimestampMs>,
+    /// When the session of a dead member would have ended.
+    session_end: TimestampMs,
     /// When the client last closed the link while a heartbeat was pending.
     timed_out_at: Option<TimestampMs>,
     classic: Option<requests::ClassicPace>,
@@ -165,6 +167,12 @@ impl Presence {
         member_id: &MemberId,
     ) -> Option<fn(MemberId) -> Cause> {
         if let Link::Dead(cause) = self.link_of(group_id, member_id)? { Some(cause) } else { None }
+    }
+
+    /// When the member's session would have ended, if it was ended early.
+    pub(in crate::coordinator) fn session_end(&self, group_id: &GroupId, member_id: &MemberId) -> Option<TimestampMs> {
+        let member = self.members.get(&(group_id.clone(), member_id.clone()))?;
+        matches!(member.link, Link::Dead(_)).then_some(member.session_end)
     }
 
     /// The error for a heartbeat from outside the group. Some clients never rejoin after `UNKNOWN_MEMBER_ID`, so a member
@@ -316,11 +324,14 @@ impl Presence {
 
         let earliest = if dead.is_empty() { next } else { Some(env.now) };
         for (_, Suspect { member_id, .. }) in dead {
-            timers.set(timers::session(group_id, &member_id), env.now);
+            let session = timers::session(group_id, &member_id);
+            let session_end = timers.deadline(&session).unwrap_or(env.now);
+            timers.set(session, env.now);
             let key = (group_id.clone(), member_id);
             let link = self.member_mut(&key).link;
             self.unlink(&key, link);
             let member = self.member_mut(&key);
+            member.session_end = session_end;
             let is_silent = matches!(link, Link::Silent { .. });
             member.link = Link::Dead(if is_silent { Cause::Unreachable } else { Cause::Disconnected });
             // The producer was on the same host.
