@@ -28,6 +28,8 @@ pub(super) struct Copies {
     standbys: Vec<(WorkUnit, MemberId)>,
     /// The tasks whose active replica has caught up, with its process.
     running: BTreeMap<WorkUnit, String>,
+    /// The tasks that their previous members still run, so that their target replicas are not running yet.
+    unreleased: BTreeSet<WorkUnit>,
     /// Whether a task has more standbys than are configured, so that the next assignment drops one.
     pub(super) has_excess_standbys: bool,
 }
@@ -73,7 +75,7 @@ impl Copies {
                 "{task:?} of {group_id} went from {count} to {next_count} copies"
             );
         }
-        for (task, process) in &self.running {
+        for (task, process) in self.running.iter().filter(|(task, _)| !self.unreleased.contains(task)) {
             let next_process = next.running.get(task);
             assert!(
                 next_process.is_some(),
@@ -107,6 +109,8 @@ impl Copies {
         let mut copies = Self { config: must_keep.then_some(config), has_excess_standbys, ..Self::default() };
         for member in &members {
             copies.members.insert(member.id.clone());
+            let held = units(&member.assigned.active).chain(units(&member.revoking.active));
+            copies.unreleased.extend(held.filter(|(id, partition)| !member.target.active.contains(id, *partition)));
             for task in units(&member.target.active).filter(|task| is_copy(member, task)) {
                 *copies.counts.entry(task.clone()).or_default() += 1;
                 copies.running.insert(task, member.metadata.process_id.to_string());
