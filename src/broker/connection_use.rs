@@ -2,8 +2,8 @@
 //! close, as evidence about a group member (`state/coordinator/members/presence`).
 //!
 //! The distance comes from the requests, because TCP's own estimate ends at the nearest proxy. A client sends nothing
-//! while a setup request is pending, and no heartbeat or group request while a heartbeat or a join is. The time from such a request to the next is
-//! therefore at least a round trip, and the shortest of these times is the estimate.
+//! while a setup request is pending, and no heartbeat or group request while a heartbeat or a join is. The time from such a
+//! request to the next is therefore at least a round trip, and the shortest of these times is the estimate.
 
 use streamkeeper_base::types::TimestampMs;
 use streamkeeper_protocol::ApiKey;
@@ -33,14 +33,15 @@ impl ConnectionUse {
     pub fn add(&mut self, api: ApiKey, now: TimestampMs) {
         use ApiKey::{Heartbeat, JoinGroup, OffsetCommit, SyncGroup, TxnOffsetCommit};
         self.has_fetched |= matches!(api, ApiKey::Fetch | ApiKey::ShareFetch);
-        self.has_member |= is_heartbeat(api) || matches!(api, JoinGroup | SyncGroup | OffsetCommit | TxnOffsetCommit);
+        self.has_member |= is_group_heartbeat(api)
+            || matches!(api, Heartbeat | JoinGroup | SyncGroup | OffsetCommit | TxnOffsetCommit);
 
         if let Some(at) = self.setup_request_at.take() {
             let gap_ms = self.round_trip_ms.unwrap_or(i64::MAX).min(now.0 - at.0);
             self.round_trip_ms = (gap_ms <= ROUND_TRIP_MS_MAX).then_some(gap_ms);
         }
         // The gap between heartbeats usually includes their interval, so it can only lower an estimate.
-        let is_awaited = (is_heartbeat(api) && api != Heartbeat) || api == JoinGroup;
+        let is_awaited = is_group_heartbeat(api) || api == JoinGroup;
         if (is_awaited || api == SyncGroup)
             && let Some(at) = std::mem::replace(&mut self.awaited_at, is_awaited.then_some(now))
         {
@@ -84,20 +85,16 @@ impl ConnectionUse {
         pending: impl IntoIterator<Item = ApiKey>,
     ) -> Option<ConnectionEvent> {
         let Self { has_member, has_fetched, .. } = self;
-        let has_pending_heartbeat = pending.into_iter().any(is_heartbeat);
+        let has_pending_heartbeat = pending.into_iter().any(|api| is_group_heartbeat(api) || api == ApiKey::Heartbeat);
         let closed = ClosedConnection { id, client_hash, has_fetched, has_pending_heartbeat };
         (has_member || has_fetched).then_some(ConnectionEvent::Closed(closed))
     }
 }
 
-const fn is_heartbeat(api: ApiKey) -> bool {
-    use ApiKey::{
-        ConsumerGroupHeartbeat, DraftStreamsGroupHeartbeat, Heartbeat, ShareGroupHeartbeat, StreamsGroupHeartbeat,
-    };
-    matches!(
-        api,
-        Heartbeat | ConsumerGroupHeartbeat | ShareGroupHeartbeat | StreamsGroupHeartbeat | DraftStreamsGroupHeartbeat
-    )
+/// Whether this is the heartbeat of a protocol in which the broker assigns the work.
+const fn is_group_heartbeat(api: ApiKey) -> bool {
+    use ApiKey::{ConsumerGroupHeartbeat, DraftStreamsGroupHeartbeat, ShareGroupHeartbeat, StreamsGroupHeartbeat};
+    matches!(api, ConsumerGroupHeartbeat | ShareGroupHeartbeat | StreamsGroupHeartbeat | DraftStreamsGroupHeartbeat)
 }
 
 #[cfg(test)]

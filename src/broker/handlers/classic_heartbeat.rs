@@ -1,5 +1,5 @@
-//! `Heartbeat`: ends the coordinator's hold on the response (`state/coordinator/classic/holds.rs`) when the connection
-//! needs to go on.
+//! `Heartbeat`: ends the coordinator's hold on the response (`state/coordinator/classic/held_responses.rs`) when the
+//! connection needs to go on.
 
 use std::pin::pin;
 
@@ -13,9 +13,10 @@ use crate::context::Context;
 use crate::dispatch::parked;
 
 pub(crate) fn submit(context: &Context, request: HeartbeatRequest, slot: Slot) -> Work<HeartbeatResponse> {
-    let hold = TimerKey::ClassicHold((&*request.group_id).into(), (&*request.member_id).into());
+    let hold = || TimerKey::ClassicHold((&*request.group_id).into(), (&*request.member_id).into());
+    let holdable = context.interrupt.clone().map(|interrupt| (interrupt, hold()));
     let pending = slot.submit(|to| Input::Coordinator(Coordinator::Heartbeat(context.wrap(to, request))));
-    let Some(interrupt) = context.interrupt.clone() else { return Work::Submitted(pending) };
+    let Some((interrupt, hold)) = holdable else { return Work::Submitted(pending) };
 
     let release = CloseNotice::new(context.handle(), &context.stop, || Input::Coordinator(Coordinator::Expired(hold)));
     parked(context, Request::Heartbeat(Box::default()), async move {

@@ -245,14 +245,14 @@ impl LiveGroup {
     }
 
     /// Checks that the member exists and, if an instance id is given, that the member has not been fenced.
-    pub(super) fn check_member(&self, member_id: &str, instance_id: Option<&str>) -> Result<(), ErrorCode> {
+    pub(super) fn check_member(&self, member_id: &str, instance_id: Option<&str>) -> Result<&Member, ErrorCode> {
         if let Some(instance_id) = instance_id {
             let owner = self.static_member_id(instance_id).ok_or(ErrorCode::UnknownMemberId)?;
             if **owner != *member_id {
                 return Err(ErrorCode::FencedInstanceId);
             }
         }
-        if self.members.contains_key(member_id) { Ok(()) } else { Err(ErrorCode::UnknownMemberId) }
+        self.members.get(member_id).ok_or(ErrorCode::UnknownMemberId)
     }
 
     /// Returns the generation that a member is expected to send: its entry in `member_epochs` after a downgrade, and

@@ -10,7 +10,7 @@ pub(crate) mod explain;
 mod group;
 pub(crate) mod groups;
 pub(crate) mod heartbeat;
-mod holds;
+mod held_responses;
 mod invariants;
 pub(crate) mod join;
 pub(crate) mod leave;

@@ -149,6 +149,7 @@ impl GroupUpdate<'_> {
     pub(super) fn remove_member(&mut self, member_id: &MemberId) {
         self.group.reject_parked(member_id, "", ErrorCode::UnknownMemberId);
         if let Some(member) = self.group.remove(member_id)
+            && self.presence.death_of(self.group_id, member_id).is_some()
             && let Some(process_id) = streams_process_id(member.subscription(STREAMS_PROTOCOL))
         {
             let (client_id, process_id) = (&member.metadata.client_id, uuid::Uuid::from_bytes(process_id).to_string());
@@ -162,7 +163,7 @@ impl GroupUpdate<'_> {
     pub(super) fn renew_session(&mut self, member_id: &MemberId) {
         let session_timeout = self.group.members().get(member_id).map(|member| member.metadata.session_timeout);
         if let Some(session_timeout_ms) = session_timeout
-            && self.presence.cause_of_death(self.group_id, member_id).is_none()
+            && self.presence.death_of(self.group_id, member_id).is_none()
         {
             self.arm_session(member_id, i64::from(session_timeout_ms));
         }
@@ -176,16 +177,16 @@ impl GroupUpdate<'_> {
             return self.maybe_complete_join();
         }
         let Some(member) = self.group.members().get(member_id) else { return };
-        if let Some(session_end) = self.presence.session_end(self.group_id, member_id).filter(|end| self.env.now < *end)
+        let death = self.presence.death_of(self.group_id, member_id);
+        if let Some(session_end) = death.map(|death| death.session_end).filter(|end| self.env.now < *end)
             && self.would_stall_without(member)
         {
             return self.arm_session(member_id, TRANSACTION_CHECK_MS.min(session_end.0 - self.env.now.0));
         }
         // A member with a parked request is not expected to heartbeat, so it stays. A new member is removed even though
         // its join is parked, because its client may have died unnoticed.
-        let cause_of_death = self.presence.cause_of_death(self.group_id, member_id);
-        if member.is_new || !member.has_parked_request() || cause_of_death.is_some() {
-            self.record_cause(cause_of_death.unwrap_or(Cause::SessionTimedOut)(truncated_id(member_id)));
+        if member.is_new || !member.has_parked_request() || death.is_some() {
+            self.record_cause(self.presence.cause_of_timeout(self.group_id, member_id)(truncated_id(member_id)));
             self.remove_and_rebalance(member_id);
         }
     }

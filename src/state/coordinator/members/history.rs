@@ -127,7 +127,7 @@ impl Trigger {
             | Input::AssignmentComputed { .. } => Some(Self::Heartbeat),
             Input::StreamsGroupInitialize(_) => Some(Self::Topology),
             Input::Expired(TimerKey::Session(group, member)) => {
-                Some(Self::Timeout(soft.presence.cause_of_death(group, member).unwrap_or(Cause::SessionTimedOut)))
+                Some(Self::Timeout(soft.presence.cause_of_timeout(group, member)))
             }
             Input::Expired(TimerKey::Rebalance(..)) => Some(Self::Timeout(Cause::RevocationTimedOut)),
             Input::Expired(TimerKey::StreamsInitialRebalance(_) | TimerKey::StreamsHeldJoin(..)) => {

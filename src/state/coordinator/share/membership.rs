@@ -69,7 +69,7 @@ pub(in crate::coordinator) fn session_expired(
     if !group.has_member(member_id) {
         return Decision::empty();
     }
-    let cause = soft.presence.cause_of_death(group_id, member_id).unwrap_or(Cause::SessionTimedOut);
+    let cause = soft.presence.cause_of_timeout(group_id, member_id);
     let records = fence_member(group, soft, env, group_id, member_id, cause);
     Decision { records, ..Decision::empty() }
 }

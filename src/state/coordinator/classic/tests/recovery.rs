@@ -304,7 +304,7 @@ impl Group {
 
 #[test]
 fn killed_member_is_removed_after_its_interval_and_a_margin() {
-    // Without holds, the survivor hears of it with its next heartbeat.
+    // Without holds, the survivor is notified by its next heartbeat.
     for (settings, expected_ms) in [(JAVA, 4_500), (PLAIN, 5_000), (Settings { interval_ms: 10_000, ..PLAIN }, 19_000)]
     {
         let mut group = Group::of_two(settings, &[]);

@@ -97,8 +97,6 @@ struct Member {
     setup_ms: i32,
     has_work: bool,
     waiting_since: Option<TimestampMs>,
-    /// When the session of a dead member would have ended.
-    session_end: TimestampMs,
     /// When the client last closed the link while a heartbeat was pending.
     timed_out_at: Option<TimestampMs>,
     classic: Option<requests::ClassicPace>,
@@ -124,8 +122,15 @@ enum Link {
         since: Moment,
         id: ConnectionId,
     },
-    /// The member's session has been ended for this cause, and its removal is next.
-    Dead(fn(MemberId) -> Cause),
+    /// The member's session has been ended early, and its removal is next.
+    Dead(Death),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(in crate::coordinator) struct Death {
+    pub(in crate::coordinator) cause: fn(MemberId) -> Cause,
+    /// When the session would have ended.
+    pub(in crate::coordinator) session_end: TimestampMs,
 }
 
 #[derive(Debug)]
@@ -160,19 +165,14 @@ impl Presence {
         of_group.filter(move |suspect| suspect.client_hash == Some(client_hash)).map(|suspect| &suspect.member_id)
     }
 
-    /// Why the member's session was ended early, if it was.
-    pub(in crate::coordinator) fn cause_of_death(
-        &self,
-        group_id: &GroupId,
-        member_id: &MemberId,
-    ) -> Option<fn(MemberId) -> Cause> {
-        if let Link::Dead(cause) = self.link_of(group_id, member_id)? { Some(cause) } else { None }
+    /// How the member's session was ended early, if it was.
+    pub(in crate::coordinator) fn death_of(&self, group_id: &GroupId, member_id: &MemberId) -> Option<Death> {
+        if let Link::Dead(death) = self.link_of(group_id, member_id)? { Some(death) } else { None }
     }
 
-    /// When the member's session would have ended, if it was ended early.
-    pub(in crate::coordinator) fn session_end(&self, group_id: &GroupId, member_id: &MemberId) -> Option<TimestampMs> {
-        let member = self.members.get(&(group_id.clone(), member_id.clone()))?;
-        matches!(member.link, Link::Dead(_)).then_some(member.session_end)
+    /// Why the member's session has ended.
+    pub(in crate::coordinator) fn cause_of_timeout(&self, group: &GroupId, member: &MemberId) -> fn(MemberId) -> Cause {
+        self.death_of(group, member).map_or(Cause::SessionTimedOut, |death| death.cause)
     }
 
     /// The error for a heartbeat from outside the group. Some clients never rejoin after `UNKNOWN_MEMBER_ID`, so a member
@@ -331,9 +331,9 @@ impl Presence {
             let link = self.member_mut(&key).link;
             self.unlink(&key, link);
             let member = self.member_mut(&key);
-            member.session_end = session_end;
             let is_silent = matches!(link, Link::Silent { .. });
-            member.link = Link::Dead(if is_silent { Cause::Unreachable } else { Cause::Disconnected });
+            let cause = if is_silent { Cause::Unreachable } else { Cause::Disconnected };
+            member.link = Link::Dead(Death { cause, session_end });
             // The producer was on the same host.
             if let Some(producer) = member.producer.as_mut().filter(|_| is_silent) {
                 producer.gone_at = Some(env.wall());

@@ -1,7 +1,7 @@
-//! Holds successful responses, so that a member hears of a rebalance at once. Kafka has no counterpart.
+//! Holds successful responses, so that a member is notified of a rebalance at once. Kafka has no counterpart.
 //!
 //! A held `Heartbeat` has renewed the session, and gets its error code when it is released. A rebalance releases it only
-//! when no member is left that has yet to hear of it: an eager member would otherwise stop early and wait for the rest.
+//! when all members can be notified: an eager member would otherwise stop early and wait for the rest.
 //!
 //! A new Java member sends its first heartbeat a whole interval after its join, so it would miss the second round of a
 //! cooperative rebalance. Its `SyncGroup` is held instead, and fails if that round starts. That is safe only because the
@@ -98,9 +98,9 @@ impl GroupUpdate<'_> {
     fn respond_to_heartbeat(&mut self, member_id: &MemberId, caller: Caller<HeartbeatRequest>) {
         // `REBALANCE_IN_PROGRESS` makes the member rejoin.
         let must_rejoin = self.group.state == PreparingRebalance;
-        let will_hear = must_rejoin && !self.presence.is_disconnected(self.group_id, member_id);
+        let is_delivered = must_rejoin && !self.presence.is_disconnected(self.group_id, member_id);
         if let Some(member) = self.group.member_mut(member_id) {
-            member.is_told = will_hear && !member.is_awaiting_join();
+            member.is_told = is_delivered && !member.is_awaiting_join();
         }
         self.group
             .send_heartbeat_code(caller, if must_rejoin { ErrorCode::RebalanceInProgress } else { ErrorCode::None });
