@@ -39,7 +39,7 @@ pub(super) struct Member {
     pub(super) has_synced: bool,
     /// Whether a heartbeat response has told the member to rejoin, and it has not done so yet.
     pub(super) is_told: bool,
-    /// Whether the member has not had an assignment yet, and its client can wait for it (see [`super::holds`]).
+    /// Whether the member has not had an assignment yet, and its client can wait for it (see [`super::held_responses`]).
     pub(super) may_hold_sync: bool,
 }
 
