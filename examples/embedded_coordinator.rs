@@ -33,7 +33,7 @@ async fn run() -> Result<String, Box<dyn Error>> {
     let dir = tempfile::tempdir()?;
     let mut config = Config::default();
     // By default, a new group waits 200 ms for more members before it assigns tasks.
-    config.set("group.streams.initial.rebalance.delay.ms", "0").ok_or("unknown setting")??;
+    config.set("group.streams.initial.rebalance.delay.ms", "0").transpose()?;
 
     let coordinator = Coordinator::open(dir.path(), config.clone()).await?;
     let topic = message!(CreatableTopic { name: TOPIC.into(), num_partitions: 2, replication_factor: 1 });

@@ -18,8 +18,8 @@ use crate::coordinator::Shared;
 
 /// One client of a [`Coordinator`](crate::Coordinator), from [`Coordinator::connect`](crate::Coordinator::connect).
 ///
-/// Descriptions of a group show its client id and host. Dropping it reports a disconnect: its members of consumer and
-/// streams groups are then removed within seconds, unless they send a heartbeat through another caller.
+/// Descriptions of a group show its client id and host. Dropping it reports a disconnect: its members are then
+/// removed within seconds, unless they send a heartbeat through another caller.
 ///
 /// A response is returned once all state that it depends on is durable. As in Kafka's protocol, it has its errors as codes.
 pub struct Caller {
@@ -45,7 +45,7 @@ impl Caller {
     }
 
     /// Handles a request of any API that has a method here, in the version in which a client has sent it. Any other API
-    /// or version gets `UNSUPPORTED_VERSION`.
+    /// or version gets `UNSUPPORTED_VERSION`, wherever its response has an error code.
     ///
     /// # Errors
     /// Returns a [`CoordinatorError`] if there is no response.
@@ -77,7 +77,7 @@ impl Caller {
         }
     }
 
-    fn context<R>(&self, to: ReplyTo, version: i16, request: R) -> RequestContext<R> {
+    pub(crate) fn context<R>(&self, to: ReplyTo, version: i16, request: R) -> RequestContext<R> {
         RequestContext {
             to,
             version,

@@ -54,11 +54,14 @@ pub(crate) struct Shared {
     /// The group and client id of each [`Member`](crate::Member).
     pub(crate) members: Mutex<BTreeSet<(String, Arc<str>)>>,
     closed: CancellationToken,
+    /// The runtime that opened the coordinator. A host may connect its callers on other threads.
+    runtime: tokio::runtime::Handle,
 }
 
 impl Shared {
     /// Submits `input` when the result is dropped.
     pub(crate) fn notice(&self, input: coordinator::Input) -> CloseNotice<Standalone> {
+        let _entered = self.runtime.enter();
         CloseNotice::new(&self.handle, &self.closed, || Input::Coordinator(input))
     }
 }
@@ -114,11 +117,11 @@ impl CoordinatorBuilder {
     ///
     /// # Errors
     /// Returns a [`StartError`] if the directory is in use, corrupt, not writable or in a newer format, or if the
-    /// configuration refers to an unknown assignor. The directory is left unchanged.
+    /// settings contradict each other or refer to an unknown assignor. The directory is left unchanged.
     pub async fn open(self) -> Result<Coordinator, StartError> {
         let Self { dir, mut config, assignors, clock, offsets } = self;
         let assignors = assignors.into_iter().collect::<Assignors>();
-        config.fit_defaults_to_bounds();
+        config.fit_defaults_to_choices()?;
         assignors.claim_names(&mut config);
         assignors.check(&config).map_err(StartError::Assignor)?;
         let metrics = Arc::new(Metrics::new().map_err(|error| StartError::Internal(error.to_string()))?);
@@ -136,7 +139,12 @@ impl CoordinatorBuilder {
 
         let runtime = loaded.start();
         let closed = CancellationToken::new();
-        let shared = Shared { handle: runtime.handle().clone(), members: Mutex::default(), closed: closed.clone() };
+        let shared = Shared {
+            handle: runtime.handle().clone(),
+            members: Mutex::default(),
+            closed: closed.clone(),
+            runtime: tokio::runtime::Handle::current(),
+        };
         let caller = Caller::permanent(Arc::new(shared));
         Ok(Coordinator { runtime, metrics, caller, _close_guard: closed.drop_guard() })
     }

@@ -34,7 +34,8 @@ pub use self::watch::{GroupWatch, WatchError};
 
 /// The requests and responses of Kafka's protocol.
 pub mod protocol {
+    pub use streamkeeper_protocol::apis::Header;
     pub use streamkeeper_protocol::{
-        ApiKey, Request, Response, StrBytes, WireError, message, messages, topic_id, wire_uuid,
+        ApiKey, Numbering, Request, Response, StrBytes, WireError, message, messages, topic_id, wire_uuid,
     };
 }

@@ -12,6 +12,7 @@ use streamkeeper_protocol::messages::{
     OffsetCommitRequest, OffsetFetchRequest, StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest,
 };
 use streamkeeper_protocol::{StrBytes, message};
+use streamkeeper_state::coordinator::Input;
 
 use crate::{Caller, CoordinatorError};
 
@@ -72,7 +73,7 @@ pub enum MemberError {
 /// A member of a group that shares the partitions of some topics, from [`Caller::join`].
 ///
 /// Call [`Member::poll`] between pieces of work. A member that does not poll within the group's session timeout loses its
-/// tasks, and one that is dropped loses them within seconds.
+/// tasks, and one that is dropped leaves its group.
 pub struct Member {
     caller: Caller,
     group: String,
@@ -156,7 +157,7 @@ impl Member {
         self.caller.shared.handle.sleep_until(self.next_heartbeat).await;
     }
 
-    /// Stores the offset at which work on a task continues. It is durable when this returns.
+    /// Stores the offset at which work on a task continues. It is durable when this returns, and never expires.
     ///
     /// # Errors
     /// [`MemberError::NotOwner`] if the member does not have the task, in which case nothing is stored.
@@ -173,6 +174,7 @@ impl Member {
             group_id: self.group.as_str().into(),
             member_id: (*self.caller.client_id).into(),
             generation_id_or_member_epoch: self.epoch,
+            retention_time_ms: i64::MAX,
             topics: vec![message!(OffsetCommitRequestTopic {
                 name: task.topic.as_str().into(),
                 partitions: partitions
@@ -308,6 +310,13 @@ impl Member {
 
 impl Drop for Member {
     fn drop(&mut self) {
+        // The leave precedes the join of a successor. If the inbox is full, the caller's disconnect has to do.
+        if self.epoch != JOIN_EPOCH
+            && let Some(slot) = self.caller.shared.handle.try_reserve()
+        {
+            let leave = |to| Input::StreamsGroupHeartbeat(self.caller.context(to, 1, self.request(LEAVE_EPOCH))).into();
+            drop(slot.submit(leave));
+        }
         self.caller.shared.members.lock().remove(&(self.group.clone(), self.caller.client_id.clone()));
     }
 }

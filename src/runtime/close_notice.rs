@@ -18,12 +18,13 @@ pub fn client_hash(identity: impl Hash) -> u64 {
     BuildHasherDefault::<DefaultHasher>::new().hash_one(identity)
 }
 
-/// Submits an input when it is dropped.
+/// Submits an input when it is dropped, on any thread. It must be created within a tokio runtime.
 pub struct CloseNotice<X: Extension> {
     input: Option<Box<dyn FnOnce() -> Input<X> + Send + Sync>>,
     handle: Handle<X>,
     /// Cancelled when the server stops.
     stop: CancellationToken,
+    runtime: tokio::runtime::Handle,
 }
 
 impl<X: Extension> CloseNotice<X> {
@@ -32,7 +33,8 @@ impl<X: Extension> CloseNotice<X> {
         stop: &CancellationToken,
         input: impl FnOnce() -> Input<X> + Send + Sync + 'static,
     ) -> Self {
-        Self { input: Some(Box::new(input)), handle: handle.clone(), stop: stop.clone() }
+        let runtime = tokio::runtime::Handle::current();
+        Self { input: Some(Box::new(input)), handle: handle.clone(), stop: stop.clone(), runtime }
     }
 
     pub fn cancel(mut self) {
@@ -48,9 +50,8 @@ impl<X: Extension> Drop for CloseNotice<X> {
             return;
         }
 
-        let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
         let handle = self.handle.clone();
-        runtime.spawn(self.stop.clone().run_until_cancelled_owned(async move {
+        self.runtime.spawn(self.stop.clone().run_until_cancelled_owned(async move {
             if let Ok(slot) = handle.reserve().await {
                 slot.submit_detached(input());
             }

@@ -86,7 +86,16 @@ impl<X: Extension> Handle<X> {
     /// [`Unavailable`] if the runtime has stopped.
     pub async fn reserve(&self) -> Result<Slot<X>, Unavailable> {
         let permit = self.shared.inbox.clone().reserve_owned().await.map_err(|_| self.stop_reason())?;
-        Ok(Slot { permit, busy: BusyTime::default(), memory: Vec::new(), turn: None, shared: Arc::clone(&self.shared) })
+        Ok(self.slot(permit))
+    }
+
+    /// Like [`Handle::reserve`], but returns `None` instead of waiting.
+    pub fn try_reserve(&self) -> Option<Slot<X>> {
+        Some(self.slot(self.shared.inbox.clone().try_reserve_owned().ok()?))
+    }
+
+    fn slot(&self, permit: mpsc::OwnedPermit<Vec<Submission<X>>>) -> Slot<X> {
+        Slot { permit, busy: BusyTime::default(), memory: Vec::new(), turn: None, shared: Arc::clone(&self.shared) }
     }
 
     pub fn turns(&self) -> &Turns {

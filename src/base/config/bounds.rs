@@ -1,7 +1,7 @@
 //! Moves defaults into the bounds that the user has set, so that a bound such as `group.streams.max.warmup.replicas`
 //! can be set alone. Kafka fails to start in that case. Conflicts with a value that the user has set remain errors.
 
-use super::Config;
+use super::{Config, ConfigError};
 
 /// Settings whose values must ascend. The flag marks those that act as a bound for the others.
 type Chain = &'static [(&'static str, bool)];
@@ -49,14 +49,26 @@ impl Config {
     /// Moves the settings that have been neither set nor changed into the bounds that have.
     #[doc(hidden)]
     pub fn fit_defaults_to_bounds(&mut self) {
-        let defaults = Self::default();
-        self.fit_to_bounds(|config, name| {
-            config.explicit_text(name).is_some() || config.text(name) != defaults.text(name)
-        });
+        self.fit_to_bounds(Self::is_chosen);
+    }
+
+    /// Also moves the default bounds to the settings that have been chosen. A program that embeds the coordinator need not
+    /// know them.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if the chosen settings contradict each other.
+    #[doc(hidden)]
+    pub fn fit_defaults_to_choices(&mut self) -> Result<(), ConfigError> {
+        self.fit_chains(Self::is_chosen, true);
+        self.conflicts().next().map_or(Ok(()), Err)
     }
 
     /// Moves the settings that the user has not chosen into the bounds that the user has chosen.
     pub(super) fn fit_to_bounds(&mut self, is_chosen: impl Fn(&Self, &str) -> bool) -> Vec<Adjustment> {
+        self.fit_chains(is_chosen, false)
+    }
+
+    fn fit_chains(&mut self, is_chosen: impl Fn(&Self, &str) -> bool, are_all_bounds: bool) -> Vec<Adjustment> {
         let mut adjustments = Vec::new();
         for chain in CHAINS {
             for (position, (name, _)) in chain.iter().enumerate() {
@@ -64,7 +76,7 @@ impl Config {
                     continue;
                 }
                 for (bound_position, (bound, is_bound)) in chain.iter().enumerate() {
-                    if *is_bound && is_chosen(self, bound) {
+                    if (*is_bound || are_all_bounds) && is_chosen(self, bound) {
                         adjustments.extend(self.fit(name, bound, bound_position < position));
                     }
                 }

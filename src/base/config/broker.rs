@@ -503,6 +503,7 @@ impl Config {
     /// # Errors
     /// [`ConfigError`] if the name is unknown, or if the value has the wrong type or is out of bounds. The
     /// configuration is then unchanged.
+    #[must_use = "an unknown name or an invalid value changes nothing"]
     pub fn set(&mut self, name: &str, value: &str) -> Option<Result<(), ConfigError>> {
         if !is_broker_setting(name) {
             return Some(Err(unknown_setting(name)));

@@ -6,8 +6,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use streamkeeper::coordinator::{
-    Change, Clock, Config, Coordinator, CoordinatorBuilder, CoordinatorError, ErrorCode, Member, MemberError, Task,
-    TimestampMs, WatchError,
+    Caller, Change, Clock, Config, Coordinator, CoordinatorBuilder, CoordinatorError, ErrorCode, Member, MemberError,
+    Task, TimestampMs, WatchError,
 };
 use streamkeeper::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use streamkeeper::protocol::messages::join_group_request::JoinGroupRequestProtocol;
@@ -18,8 +18,9 @@ use streamkeeper::protocol::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
 use streamkeeper::protocol::messages::{
-    DescribeGroupsGenericRequest, DescribeGroupsRequest, EndTxnRequest, FetchRequest, IncrementalAlterConfigsRequest,
-    InitProducerIdRequest, JoinGroupRequest, OffsetFetchRequest, SyncGroupRequest, TxnOffsetCommitRequest,
+    ConsumerGroupHeartbeatRequest, DescribeGroupsGenericRequest, DescribeGroupsRequest, EndTxnRequest, FetchRequest,
+    IncrementalAlterConfigsRequest, InitProducerIdRequest, JoinGroupRequest, ListGroupsRequest, OffsetFetchRequest,
+    SyncGroupRequest, TxnOffsetCommitRequest,
 };
 use streamkeeper::protocol::{Response, message};
 use tempfile::TempDir;
@@ -93,14 +94,14 @@ async fn task_moves_with_its_offset_only_after_its_release() {
 }
 
 #[tokio::test]
-async fn dropped_member_is_removed_within_seconds_and_a_watch_reports_it() {
+async fn dropped_member_leaves_and_a_watch_reports_it() {
     let host = Host::new().await;
     let mut watch = host.coordinator.watch("workers");
     let mut first = host.join("first").await.expect("a member");
     assert_eq!(host.poll_for(1, &mut first).await.len(), 2);
     let mut second = host.join("second").await.expect("a member");
-    drop(first);
-    assert_eq!(host.poll_for(6, &mut second).await.len(), 2);
+    std::thread::spawn(move || drop(first)).join().expect("no panic");
+    assert_eq!(host.poll_for(1, &mut second).await.len(), 2);
 
     host.coordinator.close().await.expect("a clean shutdown");
     let mut about_first = Vec::new();
@@ -110,12 +111,74 @@ async fn dropped_member_is_removed_within_seconds_and_a_watch_reports_it() {
             about_first.push(event.message);
         }
     }
-    assert_eq!(
-        about_first,
-        ["member joined", "member got active tasks", "member removed: its client closed its connections"]
-    );
+    assert_eq!(about_first, ["member joined", "member got active tasks", "member left"]);
     assert_eq!(watch.next().await.err(), Some(WatchError::Closed));
     assert!(matches!(second.commit(&task(0), 1).await, Err(MemberError::Coordinator(CoordinatorError::Ended(_)))));
+}
+
+#[tokio::test]
+async fn member_of_a_caller_that_is_dropped_on_a_plain_thread_is_removed_within_seconds() {
+    let host = Host::new().await;
+    let connect = |name| std::thread::scope(|scope| scope.spawn(|| host.coordinator.connect(name, "/10.0.0.7")).join());
+    let heartbeat = async |caller: &Caller, name: &str, epoch| {
+        let request = message!(ConsumerGroupHeartbeatRequest {
+            group_id: "readers".into(),
+            member_id: name.into(),
+            member_epoch: epoch,
+            rebalance_timeout_ms: 60_000,
+            subscribed_topic_names: Some(vec!["jobs".into()]),
+            topic_partitions: Some(Vec::new()),
+        });
+        caller.consumer_group_heartbeat(request).await.expect("a response")
+    };
+    let [first, second] = ["first", "second"].map(|name| connect(name).expect("no panic"));
+    heartbeat(&first, "first", 0).await;
+    let mut response = heartbeat(&second, "second", 0).await;
+    std::thread::spawn(move || drop(first)).join().expect("no panic");
+    for _ in 0..12 {
+        host.clock.advance(Duration::from_millis(500));
+        response = heartbeat(&second, "second", response.member_epoch).await;
+    }
+    assert_eq!(response.assignment.expect("an assignment").topic_partitions[0].partitions, [0, 1]);
+}
+
+#[tokio::test]
+async fn offsets_of_members_outlast_the_retention() {
+    let host = Host::new().await;
+    let mut member = host.join("first").await.expect("a member");
+    host.poll_for(1, &mut member).await;
+    member.commit(&task(0), 500).await.expect("the member has the task");
+    member.leave().await.expect("the coordinator runs");
+    for _ in 0..30 {
+        host.clock.advance(Duration::from_hours(12));
+        host.coordinator.list_groups(ListGroupsRequest::default()).await.expect("a response");
+    }
+    let mut member = host.join("second").await.expect("a member");
+    assert_eq!(host.poll_for(1, &mut member).await[0], Change::Assigned(task(0), Some(500)));
+}
+
+#[tokio::test]
+async fn session_timeout_beyond_the_default_bounds_applies_and_a_contradiction_is_named() {
+    let config_with = |settings: &[(&str, &str)]| {
+        let mut config = Config::default();
+        for (name, value) in settings {
+            config.set(&format!("group.streams.{name}"), value).expect("a setting").expect("a valid value");
+        }
+        config
+    };
+    for (timeout_ms, seconds) in [("10000", 10), ("90000", 90)] {
+        let config = config_with(&[("session.timeout.ms", timeout_ms), ("initial.rebalance.delay.ms", "0")]);
+        let host = Host::with(|builder| builder.config(config)).await;
+        let _stalled = host.join("stalled").await.expect("a member");
+        let mut other = host.join("other").await.expect("a member");
+        assert_eq!(host.poll_for(seconds - 1, &mut other).await, []);
+        assert_eq!(host.poll_for(3, &mut other).await.len(), 2);
+    }
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let config = config_with(&[("session.timeout.ms", "90000"), ("max.session.timeout.ms", "80000")]);
+    let error = Coordinator::open(dir.path(), config).await.err().expect("an error").to_string();
+    assert!(error.contains("group.streams.max.session.timeout.ms"), "{error}");
 }
 
 #[tokio::test]
