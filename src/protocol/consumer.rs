@@ -1,7 +1,7 @@
 //! The subscriptions and assignments that consumers in classic groups exchange through the coordinator. Kafka's
 //! counterpart is `ConsumerProtocol`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use kafka_wire::{ConsumerProtocolAssignment, ConsumerProtocolSubscription, KafkaMessage};
@@ -12,6 +12,18 @@ use super::shape::{self, Layout, Shaped, shapes};
 
 /// The latest known version. Later versions only append fields, so they are decoded as this one.
 const VERSION_MAX: i16 = 3;
+
+/// The standard assignor whose members keep their partitions during a rebalance.
+#[doc(hidden)]
+pub const COOPERATIVE_ASSIGNOR: &str = "cooperative-sticky";
+
+/// Whether this is an assignor of a common client, whose members follow the listed partitions. Those of another one may
+/// read their partitions from the assignment's user data, as Kafka Streams does.
+#[doc(hidden)]
+#[must_use]
+pub fn is_standard_assignor(name: &str) -> bool {
+    ["range", "roundrobin", "sticky", COOPERATIVE_ASSIGNOR, "RoundRobinAssigner", "rack-affinity"].contains(&name)
+}
 
 shapes! { consumer_protocol_subscription:
     ConsumerProtocolSubscription {
@@ -39,7 +51,7 @@ fn decode<M: KafkaMessage + Shaped>(bytes: &[u8], version_max: i16) -> Option<M>
 
 /// Decodes a member's assignment into partitions by topic. Returns `None` if it is malformed.
 #[must_use]
-pub fn assigned_partitions(assignment: &Bytes) -> Option<BTreeMap<String, Vec<i32>>> {
+pub fn assigned_partitions(assignment: &[u8]) -> Option<BTreeMap<String, Vec<i32>>> {
     let assignment: ConsumerProtocolAssignment = decode(assignment, VERSION_MAX)?;
     let mut partitions: BTreeMap<String, Vec<i32>> = BTreeMap::new();
     for topic in assignment.assigned_partitions {
@@ -121,13 +133,13 @@ pub fn assignment_for(subscription: &[u8], partitions: &BTreeMap<&str, Vec<i32>>
     bytes
 }
 
-/// Removes these partition numbers from every topic of an assignment. Returns `None` if it is malformed.
+/// Removes partitions from an assignment. Returns `None` if it is malformed.
 #[doc(hidden)]
-pub fn without_partitions(assignment: &Bytes, numbers: &BTreeSet<i32>) -> Option<Vec<u8>> {
+pub fn without_partitions(assignment: &[u8], is_removed: &dyn Fn(&str, i32) -> bool) -> Option<Vec<u8>> {
     let decoded: ConsumerProtocolAssignment = decode(assignment, VERSION_MAX)?;
     let mut kept: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
     for topic in &decoded.assigned_partitions {
-        for number in topic.partitions.iter().filter(|number| !numbers.contains(number)) {
+        for number in topic.partitions.iter().filter(|number| !is_removed(&topic.topic, **number)) {
             kept.entry(&topic.topic).or_default().push(*number);
         }
     }

@@ -208,6 +208,12 @@ pub struct RequestContext<R> {
 }
 
 impl<R> RequestContext<R> {
+    /// The sender's user name and address, such as `alice@10.0.0.7`.
+    fn author(&self) -> String {
+        let user = self.principal.as_ref().map_or(&*self.client_id, Principal::name);
+        format!("{user}@{}", self.client_host.trim_start_matches('/'))
+    }
+
     /// A request of the broker itself, which needs no authorization.
     pub fn internal(to: ReplyTo, version: i16, request: R) -> Self {
         Self {

@@ -145,6 +145,10 @@ options! {
         /// Reset each topic in which the group has an offset, or a streams group's input topics.
         ALL_TOPICS: Flag;
     }
+    pub(crate) FORCING {
+        /// Change the offsets of a running Kafka Streams application although it keeps its state.
+        FORCE = "force": Flag;
+    }
     pub(crate) COPY_OPTIONS {
         /// The group to copy offsets from.
         FROM = "from": One("id");

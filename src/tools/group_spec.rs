@@ -4,7 +4,7 @@ use crate::common_options::{ACTIONS_TITLE, CONNECTION, DELETE, DESCRIBE, GROUP, 
 use crate::group_command::{Action, action_and_groups, run, run_selected};
 use crate::group_options::{
     ACTION_OPTIONS, ALL_GROUPS, ANY_TYPE_ACTIONS, ANY_TYPE_STATE, BY_DURATION, CONSUMER, COPY_OPTIONS, DELETE_OFFSETS,
-    DRY_RUN, EXECUTE, EXPORT_OFFSETS, EXPORT_OPTIONS, FILE, FILTERS, FIRST_POSITIONS, FROM, GROUP_SCOPE, GROUP_TYPE,
+    DRY_RUN, EXECUTE, EXPORT_OFFSETS, EXPORT_OPTIONS, FILE, FILTERS, FIRST_POSITIONS, FORCING, FROM, GROUP_SCOPE, GROUP_TYPE,
     IMPORT_OPTIONS, INPUT_TOPIC_SCOPE, INTERNAL_TOPIC_DELETION, LIST_ALL, MEMBERS, OFFSETS, POSITION_FILE, POSITIONS,
     PROTOCOL, REGEX_ACTION, RESET_EXPORT, RESET_MODES, RESET_OFFSETS, RESET_SCOPE, SHARE, SHIFT_BY, STATE, STATE_VIEW,
     STREAMS, TARGET_BOOTSTRAP_SERVER, TARGET_CLUSTER, TO, TO_DATETIME, TO_EARLIEST, TO_LATEST, TO_OFFSET, TOPIC_SCOPE,
@@ -12,7 +12,7 @@ use crate::group_options::{
 };
 use crate::operands::single_operand;
 use crate::spec::{CommandSpec, Handler, OptionSpec, Section, page, script, tool};
-use crate::{GroupTool, application_reset, group_rules};
+use crate::{GroupTool, application_reset, group_rules, holds};
 
 const SCOPE_TITLE: &str = "Groups and topics";
 const VIEWS_TITLE: &str = "Display options";
@@ -122,6 +122,9 @@ const SUBCOMMANDS: &[CommandSpec] = &[
         .takes("<GROUP>...", &[OFFSETS, MEMBERS, STATE, VERBOSE])
         .examples(&[("Show the lag in each partition", "billing"), ("Show the members", "billing --members")]),
     RESET,
+    holds::spec::PAUSE,
+    holds::spec::RESUME,
+    holds::spec::REMOVE_MEMBER,
     page("delete", "Delete stopped groups and their offsets")
         .takes("<GROUP>...", &[])
         .examples(&[("Delete a group", "billing")]),
@@ -135,10 +138,12 @@ const SUBCOMMANDS: &[CommandSpec] = &[
 ];
 
 const RESET: CommandSpec = CommandSpec {
-    about: "Move the offsets of a consumer, share or streams group. It must exist and have no members.
+    about: "Move the offsets of a consumer, share or streams group. The group must exist.
+
+A running group is paused meanwhile, which needs a Streamkeeper broker. A share group must have no members.
 
 A Kafka Streams application keeps its state. To clear that too, use `groups reset-application`.",
-    sections: &[("Options", &[RESET_SCOPE, RESET_MODES]), ("New offset (choose one)", TARGET_OPTIONS), CONNECTION],
+    sections: &[("Options", &[RESET_SCOPE, RESET_MODES, FORCING]), ("New offset (choose one)", TARGET_OPTIONS), CONNECTION],
     rules: group_rules::RESET_RULES,
     examples: &[
         ("Preview reading a topic again", "billing --topic orders --to-earliest --dry-run"),
@@ -150,7 +155,7 @@ A Kafka Streams application keeps its state. To clear that too, use `groups rese
     },
     operands: "<GROUP> <--dry-run|--execute>",
     main_options: &[TOPIC, DRY_RUN, EXECUTE, TO_EARLIEST, TO_LATEST, TO_OFFSET, SHIFT_BY, TO_DATETIME, BY_DURATION],
-    ..group_tool("reset-offsets", "Move the offsets of a stopped group", |invocation| {
+    ..group_tool("reset-offsets", "Move the offsets of a group", |invocation| {
         run_selected(invocation, GroupTool::Groups)
     })
 };
@@ -191,7 +196,7 @@ A partition without a committed offset is omitted. The group may have members.",
 
 const IMPORT: CommandSpec = CommandSpec {
     about: "Import offsets from a CSV file. If any row is invalid, nothing is imported.",
-    sections: &[("Options", &[IMPORT_OPTIONS]), CONNECTION],
+    sections: &[("Options", &[IMPORT_OPTIONS, FORCING]), CONNECTION],
     rules: group_rules::IMPORT_RULES,
     examples: &[("Restore a group's offsets from a file", "billing.csv --group billing")],
     read_operands: |options| single_operand(options, FILE),
@@ -202,7 +207,7 @@ const IMPORT: CommandSpec = CommandSpec {
     })
 };
 
-const fn group_tool(name: &'static str, summary: &'static str, handler: Handler) -> CommandSpec {
+pub(crate) const fn group_tool(name: &'static str, summary: &'static str, handler: Handler) -> CommandSpec {
     CommandSpec { client_id: KAFKA_GROUPS.client_id, ..tool(name, summary, handler) }
 }
 

@@ -43,6 +43,7 @@ mod group_options;
 mod group_rules;
 mod group_spec;
 mod group_tool;
+mod holds;
 pub mod internal_topics;
 mod json_record;
 mod kafka_help;

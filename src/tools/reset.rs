@@ -49,6 +49,10 @@ impl ResetSpec {
     fn selects_all_topics(&self) -> bool {
         self.file.is_none() && self.topics.is_empty()
     }
+
+    fn is_relative(&self) -> bool {
+        matches!(self.target, Some(ResetTarget::Current | ResetTarget::ShiftBy(_)))
+    }
 }
 
 /// A group, with the partitions to reset and its offsets before the reset.
@@ -84,31 +88,34 @@ pub(super) async fn run(session: &mut Session, action: Action) -> Result<(), Too
     let spec = ResetSpec { topics, target, file };
 
     let groups = session.describe(&group_ids).await?;
+    let changes_only_offsets = session.tool != GroupTool::Share
+        && !session.options.has_any(&[ALL_GROUPS, DELETE_ALL_INTERNAL_TOPICS, DELETE_INTERNAL_TOPIC]);
+    let may_run = session.options.style == Style::Native && (changes_only_offsets || !is_execute);
     let mut eligible = Vec::new();
     for (group_id, details) in &groups {
-        // An export changes nothing, so the group may have members.
-        let is_eligible = if is_export { true } else { check_inactive(session, group_id, details.as_ref()) };
+        let is_eligible = is_export || may_run || check_inactive(session, group_id, details.as_ref());
         if is_eligible {
             eligible.push((group_id.as_str(), details.as_ref()));
         } else if session.tool == GroupTool::Share {
             return Ok(());
         }
     }
-    let planned = plan_groups(session, &eligible, &spec).await?;
+    let mut planned = plan_groups(session, &eligible, &spec).await?;
 
     if is_execute {
         internal_topics::check(session, &groups)?;
+        let mut running = Vec::new();
         for (group, (_, details)) in planned.iter().zip(&eligible) {
-            if !group.offsets.is_empty() {
-                set_offsets(session, group).await?;
-            } else if !spec.selects_all_topics() {
-                // The named partitions were not reset, so keep the internal topics, which hold the derived state.
-                continue;
-            }
-            if let Some(details) = details {
-                internal_topics::delete_after_reset(session, details).await?;
-            }
+            running.extend(session.running_reset(*details, group.offsets.keys())?);
         }
+        let execute = async |session: &mut Session| {
+            // The members have committed since the plan was made.
+            if spec.is_relative() && !running.is_empty() {
+                planned = plan_groups(session, &eligible, &spec).await?;
+            }
+            apply(session, &planned, &eligible, &spec).await
+        };
+        session.while_paused(&running, execute).await?;
     }
 
     if is_export || session.options.has(EXPORT) {
@@ -120,6 +127,26 @@ pub(super) async fn run(session: &mut Session, action: Action) -> Result<(), Too
         print(session, &planned);
         if planned.iter().any(|group| !group.offsets.is_empty()) {
             session.output.note(if is_execute { "\nThese offsets were set." } else { DRY_RUN_NOTICE });
+        }
+    }
+    Ok(())
+}
+
+async fn apply(
+    session: &mut Session,
+    planned: &[GroupOffsets],
+    groups: &[(&str, Option<&GroupDetails>)],
+    spec: &ResetSpec,
+) -> Result<(), ToolError> {
+    for (group, (_, details)) in planned.iter().zip(groups) {
+        if !group.offsets.is_empty() {
+            set_offsets(session, group).await?;
+        } else if !spec.selects_all_topics() {
+            // The named partitions were not reset, so keep the internal topics, which hold the derived state.
+            continue;
+        }
+        if let Some(details) = details {
+            internal_topics::delete_after_reset(session, details).await?;
         }
     }
     Ok(())
@@ -200,7 +227,7 @@ async fn plan_groups(
     spec: &ResetSpec,
 ) -> Result<Vec<GroupOffsets>, ToolError> {
     let group_ids: Vec<&str> = groups.iter().map(|(group_id, _)| *group_id).collect();
-    let is_relative = matches!(spec.target, Some(ResetTarget::Current | ResetTarget::ShiftBy(_)));
+    let is_relative = spec.is_relative();
     // Committed offsets are needed to resolve `--all-topics` and to validate the topics of a streams group.
     let needs_committed = spec.file.is_none() && (spec.topics.is_empty() || session.tool == GroupTool::Streams);
     let mut current =
@@ -322,7 +349,7 @@ fn deviate(session: &mut Session, kafka_warning: Option<&str>, error: &str) -> R
     }
 }
 
-/// Alters the offsets of a group that has no members.
+/// Alters the offsets of a group that has no members, or whose partitions are paused.
 pub(super) async fn set_offsets(session: &mut Session, group: &GroupOffsets) -> Result<(), ToolError> {
     let GroupOffsets { group_id, offsets } = group;
     let results: ByPartition<()> = if session.tool == GroupTool::Share {

@@ -67,7 +67,7 @@ pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
     for (partition, CommittedOffset { offset, .. }) in kept {
         session.output.warning(format_args!("WARN {partition}: {from} has no offset, so {to} keeps offset {offset}."));
     }
-    apply(session, &[OffsetChange { group_id: to, is_share_group, set: offsets, delete: Vec::new() }]).await
+    apply(session, &[OffsetChange { group_id: to, is_share_group, set: offsets, ..OffsetChange::default() }]).await
 }
 
 /// Returns the offsets that `topics` selects, or all without it. Each named topic or partition must have an offset.
@@ -144,9 +144,8 @@ pub(super) async fn import(session: &mut Session) -> Result<(), ToolError> {
     let log_offsets = session.partition_offsets(&partitions, None).await?;
 
     let mut new_groups = Vec::new();
-    let mut planned = Vec::new();
+    let (mut planned, mut running) = (Vec::new(), Vec::new());
     for ((group_id, group_rows), (_, details)) in rows.into_iter().zip(described) {
-        check_inactive(&group_id, details.as_ref())?;
         if details.is_none() {
             new_groups.push(format!("'{group_id}'"));
         }
@@ -159,12 +158,16 @@ pub(super) async fn import(session: &mut Session) -> Result<(), ToolError> {
         let line = |partition: &TopicPartition| group_rows.get(partition).map_or(0, |row| row.line);
         check_offsets(&log_offsets, &offsets, |partition| format!("{file}, line {}", line(partition)))?;
         let is_share_group = session.tool == GroupTool::Share;
-        planned.push(OffsetChange { group_id, is_share_group, set: offsets, delete: Vec::new() });
+        let is_dry_run = session.options.has(DRY_RUN);
+        let reset = if is_dry_run { None } else { session.running_reset(details.as_ref(), offsets.keys())? };
+        let may_have_members = is_dry_run || reset.is_some();
+        running.extend(reset);
+        planned.push(OffsetChange { group_id, is_share_group, may_have_members, set: offsets, delete: Vec::new() });
     }
     if session.options.values(GROUP).is_empty() {
         warn_new_groups(session, &new_groups);
     }
-    apply(session, &planned).await
+    session.while_paused(&running, async |session| apply(session, &planned).await).await
 }
 
 /// Warns about groups in the file that do not exist yet, because a misspelled ID would silently create a new group.

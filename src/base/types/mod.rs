@@ -11,6 +11,7 @@ pub mod duration;
 mod error_code;
 mod expiry_time;
 pub mod float;
+pub mod holds;
 mod ids;
 mod metadata_image;
 mod numbers;

@@ -33,6 +33,7 @@ mod details;
 mod erased;
 mod error;
 mod groups;
+mod holds;
 mod leaders;
 mod log_offsets;
 mod members;

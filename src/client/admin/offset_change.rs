@@ -1,4 +1,4 @@
-//! Checks, writes and verifies a change to the offsets of a group without members. The commands that restore, copy and
+//! Checks, writes and verifies a change to the offsets of a group that is not reading. The commands that restore, copy and
 //! import offsets share these steps.
 
 #![allow(clippy::missing_errors_doc, reason = "not a public API")]
@@ -20,6 +20,8 @@ pub type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
 pub struct OffsetChange {
     pub group_id: String,
     pub is_share_group: bool,
+    /// Whether the caller pauses the partitions meanwhile.
+    pub may_have_members: bool,
     pub set: Offsets,
     /// A share group loses all its offsets in the topics of these partitions, except those in `set`.
     pub delete: Vec<TopicPartition>,
@@ -77,7 +79,7 @@ impl OffsetChange {
         let group = described?.group;
         if (group.group_type == GroupType::Share) != self.is_share_group {
             Err(OffsetChangeError::WrongType(id, group.group_type.name().to_lowercase()))
-        } else if group.state != GroupState::Empty {
+        } else if group.state != GroupState::Empty && !self.may_have_members {
             Err(OffsetChangeError::HasMembers(id))
         } else if group.authorized_operations.is_some_and(|allowed| !allowed.contains(&AclOperation::Read)) {
             Err(OffsetChangeError::Forbidden(format!("group {id}")))

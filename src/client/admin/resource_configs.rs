@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use streamkeeper_base::types::CollectMap;
 use streamkeeper_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use streamkeeper_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
-use streamkeeper_protocol::messages::incremental_alter_configs_request::AlterConfigsResource;
+use streamkeeper_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use streamkeeper_protocol::messages::{
     DescribeConfigsRequest, IncrementalAlterConfigsRequest, ListConfigResourcesRequest,
 };
@@ -123,10 +123,19 @@ impl Admin {
         changes: &[(String, Option<String>)],
     ) -> Result<(), AdminError> {
         let config = |(key, value): &(String, Option<String>)| alterable_config(key, value.as_deref());
+        self.send_config_changes(resource_type, name, changes.iter().map(config).collect()).await
+    }
+
+    pub(super) async fn send_config_changes(
+        &mut self,
+        resource_type: ConfigResourceType,
+        name: &str,
+        changes: Vec<AlterableConfig>,
+    ) -> Result<(), AdminError> {
         let resource = message!(AlterConfigsResource {
             resource_type: resource_type as i8,
             resource_name: name.into(),
-            configs: changes.iter().map(config).collect(),
+            configs: changes,
         });
         let request = message!(IncrementalAlterConfigsRequest { resources: vec![resource] });
         let response = self.send_to_node(resource_type.node_id(name), &request).await?;

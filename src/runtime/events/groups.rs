@@ -176,6 +176,6 @@ fn describe(cause: &Cause) -> Option<(Option<&MemberId>, &'static str)> {
         Cause::TopicsNotReady => (None, "group's topics are missing or have the wrong partition counts"),
         Cause::ConfigChanged(_) => (None, "group's assignment config changed"),
         // These causes are covered by the line about the new assignment.
-        Cause::InitialDelayOver | Cause::AssignmentDue | Cause::NextStep => return None,
+        Cause::InitialDelayOver | Cause::AssignmentDue | Cause::HoldsChanged | Cause::NextStep => return None,
     })
 }

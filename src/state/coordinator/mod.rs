@@ -186,6 +186,7 @@ pub struct Soft {
     shares: BTreeMap<GroupId, share::SoftGroup>,
     expiry_cursor: Option<offsets::expiry::Cursor>,
     drained_groups: offsets::DrainedGroups,
+    fences: BTreeMap<GroupId, offsets::fence::Fence>,
     /// The groups that have [`notes`].
     notes: Evictable<GroupId>,
     /// The streams members that have reported task offsets.
@@ -517,6 +518,7 @@ impl StateMachine for Coordinator {
         offsets::expiry::schedule_sweep(&mut soft, env);
         for (group_id, group) in &self.groups {
             self.rebuild_soft_state(&mut soft, env, group_id, &group.kind);
+            offsets::fence::Members { id: group_id, group, image: &env.image }.restore_fence(&mut soft, env);
             self.track_stability(&mut soft, group_id.clone(), env.now);
         }
         soft
@@ -563,6 +565,7 @@ impl Coordinator {
                     soft.consumers.remove(group);
                     soft.shares.remove(group);
                     soft.notes.remove(group);
+                    soft.fences.remove(group);
                     classic::groups::unload(soft, group);
                 }
                 // A member has left, or has inherited the offsets of the static member that it replaces.
@@ -665,7 +668,7 @@ impl Coordinator {
             Input::TxnOffsetCommit(context, txn_error) => {
                 offsets::txn_commit::decide(self, soft, env, &context, txn_error)
             }
-            Input::OffsetFetch(context) => offsets::fetch::decide(self, env, &context),
+            Input::OffsetFetch(context) => offsets::fetch::decide(self, soft, env, &context),
             Input::OffsetDelete(context) => offsets::delete::decide(self, soft, env, &context),
             Input::RegexScan => {
                 Decision { effects: soft.slow_regexes.step(env).into_iter().collect(), ..Decision::empty() }

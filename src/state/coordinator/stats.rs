@@ -8,12 +8,14 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use streamkeeper_base::config::OffsetReset;
+use streamkeeper_base::types::holds::Holds;
 use streamkeeper_base::types::{
     GroupId, MemberId, MetadataImage, ShareProgress, TimestampMs, TopicId, TopicImage, TopicPartition,
 };
 
 use super::members::config::group_config;
-use super::members::findings::Findings;
+use super::members::findings::{Findings, NameSample};
+use super::offsets::fence::Members;
 use super::members::membership::{Assignee, Membership, Summary};
 use super::streams::stats::Health;
 use super::{Coordinator, Group, GroupKind, GroupLabel, GroupType, Soft, classic, consumer, share, streams};
@@ -48,6 +50,11 @@ pub struct GroupStats {
     /// Empty unless the group is a streams group.
     pub health: Health,
     pub findings: Findings,
+    pub holds: Holds,
+    /// Whether the group's type and assignor let it obey its holds.
+    pub obeys_holds: bool,
+    /// The number of offsets that were not stored, because they would have undone a reset.
+    pub ignored_commit_count: u64,
     /// The topics that the group reads, sorted by name.
     pub inputs: Vec<InputTopic>,
     /// Whether this is a share group that starts at the log start offset where it has no start offset yet.
@@ -116,13 +123,19 @@ impl Coordinator {
 
 impl GroupStats {
     pub(super) fn of(id: &GroupId, group: &Group, soft: &Soft, env: &Env, share_progress: &[ShareProgress]) -> Self {
-        let Summary { membership, findings, assignees } = match &group.kind {
+        let Summary { membership, mut findings, assignees } = match &group.kind {
             GroupKind::Simple => Summary::default(),
             GroupKind::Classic(_) => classic::explain::summary(id, soft, env),
             GroupKind::Consumer(group) => consumer::explain::summary(id, group, soft, env),
             GroupKind::Share(group) => share::explain::summary(id, group, soft, env, share_progress),
             GroupKind::Streams(group) => streams::stats::summary(id, group, soft, env),
         };
+        let holds = Holds::of(&env.image, id, env.wall());
+        let members = Members { id, group, image: &env.image };
+        let obeys_holds = holds.is_empty() || members.claims(&soft.classic, &mut |_, _, _| false).is_some();
+        if !holds.is_empty() {
+            findings.idle_members = NameSample::default();
+        }
         let health =
             group.kind.as_streams().map(|group| streams::stats::health(id, group, soft, env)).unwrap_or_default();
         let assigned_count: usize = assignees.iter().map(|assignee| assignee.partitions.len()).sum();
@@ -152,6 +165,9 @@ impl GroupStats {
             unstable_ms: soft.unstable.since(id).map(|since| env.now.0 - since.0),
             health,
             findings,
+            holds,
+            obeys_holds,
+            ignored_commit_count: soft.fences.get(id).map_or(0, |fence| fence.ignored_count),
             inputs,
             starts_at_earliest,
             weight: 10 * costly_items + cheap_items + positions_weight,

@@ -4,6 +4,7 @@
 //! configs, and [`super::alter_broker`] handles broker configs.
 
 use streamkeeper_base::config::{Config, GroupConfig, Kind, TopicConfig};
+use streamkeeper_base::types::holds::{HOLDS_CONFIG, Holds};
 use streamkeeper_base::types::{ErrorCode, GroupId};
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
@@ -23,7 +24,7 @@ impl ClusterMetadata {
         context: &RequestContext<IncrementalAlterConfigsRequest>,
     ) -> Decision<Self> {
         let request = &context.request;
-        let (outcomes, records) = self.alter_resources(&request.resources, env);
+        let (outcomes, records) = self.alter_resources(&request.resources, env, &context.author());
 
         let responses = request.resources.iter().zip(outcomes).map(|(resource, outcome)| {
             let error = outcome.err();
@@ -44,6 +45,7 @@ impl ClusterMetadata {
         &self,
         resources: &[AlterConfigsResource],
         env: &Env,
+        author: &str,
     ) -> (Vec<Result<(), MetadataError>>, Vec<Record>) {
         if resources.len() > ITEMS_PER_REQUEST_MAX {
             let outcomes = (0..resources.len()).map(|index| Err(MetadataError::too_many_items(index)));
@@ -59,7 +61,7 @@ impl ClusterMetadata {
             let outcome = if duplicates.contains(&(resource.resource_type, &*resource.resource_name)) {
                 Err(MetadataError::invalid_request("Each resource must appear at most once."))
             } else {
-                self.alter_resource(resource, &env.config)
+                self.alter_resource(resource, env, author)
             };
             outcomes.push(outcome.and_then(|record| {
                 let Some(record) = record else { return Ok(()) };
@@ -75,12 +77,14 @@ impl ClusterMetadata {
     fn alter_resource(
         &self,
         resource: &AlterConfigsResource,
-        config: &Config,
+        env: &Env,
+        author: &str,
     ) -> Result<Option<Record>, MetadataError> {
+        let config = &*env.config;
         check_keys(&resource.configs)?;
         match resource.resource_type {
             resource::TOPIC => self.alter_topic(resource, config),
-            resource::GROUP => self.alter_group(resource, config),
+            resource::GROUP => self.alter_group(resource, env, author),
             resource::BROKER => self.alter_broker(resource, config),
             resource::BROKER_LOGGER => self.alter_broker_logger(resource).map(|()| None),
             resource::CLIENT_METRICS => alter_client_metrics(resource).map(|()| None),
@@ -126,7 +130,7 @@ impl ClusterMetadata {
         Ok(Some(Record::Topic { topic_id: topic.id, value: Some(value) }))
     }
 
-    fn alter_group(&self, resource: &AlterConfigsResource, config: &Config) -> Result<Option<Record>, MetadataError> {
+    fn alter_group(&self, resource: &AlterConfigsResource, env: &Env, author: &str) -> Result<Option<Record>, MetadataError> {
         let name = &*resource.resource_name;
         if name.is_empty() {
             return Err(MetadataError::invalid_request("Default group resources are not allowed."));
@@ -138,15 +142,27 @@ impl ClusterMetadata {
 
         let empty = Configs::new();
         let current = self.image.group_configs.get(name).map_or(&empty, |configs| configs.as_ref());
-        // Like Kafka, do not allow `APPEND` or `SUBTRACT` on any group config, even the one of type `LIST`.
-        let no_list = |key: &str, operation: &str| Err(not_a_list(key, operation));
-        let mut altered = apply_changes(current, &resource.configs, ErrorCode::UnknownServerError, &no_list)?;
+        // Kafka allows `APPEND` and `SUBTRACT` on none of its group configs, even the one of type `LIST`.
+        let current_list = |key: &str, operation: &str| match key {
+            HOLDS_CONFIG => Ok(current.get(key).cloned().unwrap_or_default()),
+            _ => Err(not_a_list(key, operation)),
+        };
+        let mut altered = apply_changes(current, &resource.configs, ErrorCode::UnknownServerError, &current_list)?;
         drop_other_names(&resource.configs, &mut altered)?;
 
         let invalid = MetadataError::invalid_config;
+        if let Some(text) = altered.remove(HOLDS_CONFIG) {
+            let holds = text.parse::<Holds>().map_err(invalid)?.stamped(env.wall(), author);
+            let text = holds.to_string();
+            if text.len() > STRING_BYTES_MAX {
+                let message = format!("The holds of a group may take at most {STRING_BYTES_MAX} bytes.");
+                return Err(MetadataError::new(ErrorCode::PolicyViolation, message));
+            }
+            altered.extend((!text.is_empty()).then(|| (HOLDS_CONFIG.to_owned(), text)));
+        }
         GroupConfig::check_names(keys_being_set(&resource.configs)).map_err(|error| invalid(error.message))?;
         check_lengths(&altered)?;
-        GroupConfig::validate(&config.with_dynamic(&self.image.broker_configs), &altered).map_err(invalid)?;
+        GroupConfig::validate(&env.config.with_dynamic(&self.image.broker_configs), &altered).map_err(invalid)?;
         if altered == *current {
             return Ok(None);
         }

@@ -25,7 +25,7 @@ impl ClusterMetadata {
             changes.push(self.to_incremental(legacy_resource, is_first_occurrence));
         }
 
-        let (outcomes, records) = self.alter_resources(&changes, env);
+        let (outcomes, records) = self.alter_resources(&changes, env, &context.author());
         let responses = request.resources.iter().zip(outcomes).map(|(legacy_resource, outcome)| {
             // Only `IncrementalAlterConfigs` supports broker loggers.
             let is_logger = legacy_resource.resource_type == resource::BROKER_LOGGER;

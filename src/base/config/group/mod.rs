@@ -14,6 +14,7 @@ use self::topology_updates::{TOPOLOGY_OVERRIDE, TOPOLOGY_UPDATES};
 use super::key::{Bounds, Key, Kind, list_elements};
 use super::table::config_table;
 use super::{Config, ConfigError, HIGHLY_AVAILABLE, IsolationLevel, OffsetReset, Spelled, pairs};
+use crate::types::holds::HOLDS_CONFIG;
 use crate::types::{CollectMap, MetadataImage, topic_names};
 
 /// This key has no field in [`GroupConfig`], because adding one would break programs that construct that struct.
@@ -30,9 +31,17 @@ pub const RESTORE_UNFINISHED: Key = Key {
           is the number of the backup. Kafka does not have it.",
 };
 
+const HOLDS: Key = Key {
+    name: HOLDS_CONFIG,
+    kind: Kind::List,
+    bounds: Bounds::Any,
+    doc: "The [holds](holds.md) on the group, which `groups pause` and related commands set. Kafka does not have it.",
+    ..RESTORE_UNFINISHED
+};
+
 config_table! {
     /// The settings that a group may override.
-    pub struct GroupConfig, rows GROUP_KEYS and TOPOLOGY_UPDATES and TOPOLOGY_OVERRIDE and RESTORE_UNFINISHED, also named: Named {
+    pub struct GroupConfig, rows GROUP_KEYS and TOPOLOGY_UPDATES and TOPOLOGY_OVERRIDE and RESTORE_UNFINISHED and HOLDS, also named: Named {
         /// Time without a heartbeat after which a consumer group member is removed, in milliseconds.
         consumer_session_timeout_ms: i32 = "consumer.session.timeout.ms", "45000", Bounds::AtLeast(1), dynamic like "group.consumer.session.timeout.ms";
         /// Heartbeat interval of consumer group members, in milliseconds.

@@ -109,6 +109,7 @@ fn cause(cause: &Cause) -> String {
         Cause::TopicsNotReady => "required topics are missing or have the wrong partition counts".to_owned(),
         Cause::ConfigChanged(name) => format!("setting {name} changed"),
         Cause::InitialDelayOver => "the initial rebalance delay ended".to_owned(),
+        Cause::HoldsChanged => "a hold began or ended".to_owned(),
         Cause::NextStep => "the assignor took its next step".to_owned(),
         Cause::AssignmentDue => "a new assignment was due".to_owned(),
     }

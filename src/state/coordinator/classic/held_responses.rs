@@ -8,6 +8,7 @@
 //! member owns nothing.
 
 use streamkeeper_base::types::{ErrorCode, MemberId};
+use streamkeeper_protocol::consumer::COOPERATIVE_ASSIGNOR;
 use streamkeeper_protocol::messages::HeartbeatRequest;
 
 use super::ClassicGroupState::{PreparingRebalance, Stable};
@@ -23,12 +24,12 @@ const HEARTBEAT_HOLD_MS: i32 = 2_900;
 /// librdkafka skips a whole interval if a heartbeat is still in flight when the next is due.
 const LIBRDKAFKA_HOLD_MS: i32 = 2_600;
 const SYNC_HOLD_MS: i64 = 1_000;
-const COOPERATIVE_PROTOCOL: &str = "cooperative-sticky";
 
 impl GroupUpdate<'_> {
     /// Responds to a valid heartbeat, or holds it.
     pub(super) fn hold_or_respond(&mut self, context: &RequestContext<HeartbeatRequest>, member_id: &MemberId) {
         self.release(member_id);
+        self.follow_holds();
         let Some(library) =
             self.library_to_hold_for(member_id, context.connection).filter(|_| self.group.state == Stable)
         else {
@@ -42,7 +43,7 @@ impl GroupUpdate<'_> {
 
     /// Whether a `SyncGroup` on this connection may be held if it is the member's first.
     pub(super) fn may_hold_sync(&self, member_id: &MemberId, connection: Option<Connection>) -> bool {
-        self.group.protocol.as_deref() == Some(COOPERATIVE_PROTOCOL)
+        self.group.protocol.as_deref() == Some(COOPERATIVE_ASSIGNOR)
             && self.library_to_hold_for(member_id, connection) == Some(Library::Java)
     }
 

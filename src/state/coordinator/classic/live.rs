@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_base::types::holds::Holds;
 use streamkeeper_base::types::{ErrorCode, GroupId, InstanceId, MemberId, TimestampMs};
 use streamkeeper_protocol::consumer::assigns_topics;
 use streamkeeper_protocol::messages::{HeartbeatRequest, JoinGroupRequest, SyncGroupRequest};
@@ -165,6 +166,8 @@ pub(crate) struct LiveGroup {
     pub(super) held_heartbeats: BTreeMap<MemberId, Caller<HeartbeatRequest>>,
     /// The topics that the members subscribe to in this generation.
     pub(super) subscription: Subscription,
+    /// The holds that the members' assignments obey.
+    pub(super) applied_holds: Holds,
     /// The replies queued by the current decision. They are kept in the group so that `waiting_callers` still includes
     /// their recipients if the decision fails.
     pub(super) outbox: Vec<(ReplyTo, CheckedResponse)>,
@@ -210,7 +213,8 @@ impl LiveGroup {
             protocol_type: self.protocol_type.clone(),
             generation: self.generation,
             protocol: self.protocol.clone(),
-            leader: self.leader.clone(),
+            // Without a leader, the group rebalances after a restart. The holds may have ended by then.
+            leader: self.leader.clone().filter(|_| self.applied_holds.is_empty()),
             current_state_timestamp: self.state_since,
             members: self.members.values().map(|member| member.metadata.clone()).collect(),
         }

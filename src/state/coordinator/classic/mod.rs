@@ -11,6 +11,7 @@ mod group;
 pub(crate) mod groups;
 pub(crate) mod heartbeat;
 mod held_responses;
+mod holds;
 mod invariants;
 pub(crate) mod join;
 pub(crate) mod leave;

@@ -6,6 +6,7 @@
 //! limit is the longest rebalance timeout of any member. A join phase that starts from `Empty` lasts for the initial
 //! rebalance delay, which is extended while new members keep arriving.
 
+use streamkeeper_base::types::holds::Holds;
 use streamkeeper_base::types::{ErrorCode, MemberId};
 use streamkeeper_protocol::consumer::{assigned_partitions, streams_process_id};
 
@@ -101,6 +102,7 @@ impl GroupUpdate<'_> {
     fn become_empty(&mut self) {
         self.group.protocol = None;
         self.group.leader = None;
+        self.group.applied_holds = Holds::default();
         self.group.subscription = Subscription::Nothing;
         self.set_state(Empty);
         self.record = Some(self.group.to_record());
@@ -198,7 +200,7 @@ impl GroupUpdate<'_> {
         if self.group.state != Stable || stored.pending.is_empty() || self.group.is_streams_application() {
             return false;
         }
-        let assigned = assigned_partitions(&member.metadata.assignment.clone().into()).unwrap_or_default();
+        let assigned = assigned_partitions(&member.metadata.assignment).unwrap_or_default();
         assigned.iter().any(|(topic, partitions)| {
             partitions.iter().any(|partition| stored.pending.contains_by_name(&topic.as_str().into(), *partition))
         })
@@ -252,7 +254,8 @@ pub(super) fn on_sync_timeout(update: &mut GroupUpdate<'_>) {
 }
 
 /// Resumes a group from its record and starts the members' sessions. Rebalances if the group exceeds `group.max.size`
-/// or the record has no leader. A record with members but no leader comes from a downgrade that needs a rebalance.
+/// or the record has no leader. A record with members but no leader comes from a downgrade that needs a rebalance,
+/// or has an assignment that holds have changed.
 pub(super) fn resume(update: &mut GroupUpdate<'_>, stored: &GroupMetadataValue) {
     for member_id in update.member_ids() {
         update.renew_session(&member_id);

@@ -4,7 +4,7 @@ use streamkeeper_base::types::{CollectMap, ErrorCode, GroupId, MemberId};
 use streamkeeper_protocol::messages::SyncGroupRequest;
 
 use super::ClassicGroupState::{CompletingRebalance, Dead, Empty, PreparingRebalance, Stable};
-use super::groups;
+use super::{groups, holds};
 use super::live::LiveGroup;
 use super::responses::sync_error;
 use super::update::GroupUpdate;
@@ -78,7 +78,9 @@ impl GroupUpdate<'_> {
     fn assign(&mut self, request: &SyncGroupRequest) {
         let assignments = request.assignments.iter().map(|entry| (&*entry.member_id, &entry.assignment));
         let by_member = assignments.collect_map();
-        let assignment_of = |member_id: &str| by_member.get(member_id).map(|bytes| bytes.to_vec()).unwrap_or_default();
+        let holds = self.holds();
+        let assignment_of =
+            |member_id: &str| by_member.get(member_id).map(|bytes| holds::edited(bytes, &holds)).unwrap_or_default();
         let mut value = self.group.to_record();
         for member in &mut value.members {
             member.assignment = assignment_of(&member.member_id);
@@ -91,6 +93,7 @@ impl GroupUpdate<'_> {
             return self.rebalance();
         }
         self.group.set_assignments(assignment_of);
+        self.group.applied_holds = holds;
         self.propagate_assignments();
     }
 }

@@ -3,10 +3,6 @@
 use crate::coordinator::classic::{ClassicGroup, LiveGroup};
 
 impl LiveGroup {
-    pub(crate) fn has_member(&self, member_id: &str) -> bool {
-        self.members().contains_key(member_id)
-    }
-
     /// The current generation.
     pub(crate) fn generation(&self) -> i32 {
         self.generation

@@ -18,6 +18,7 @@ use streamkeeper_protocol::messages::{
 };
 
 use super::heartbeat::{new_member_id, update_member};
+use super::holds::unpaused;
 use super::member::MemberRequest;
 use super::reconcile::MemberState;
 use super::records::{
@@ -283,13 +284,15 @@ fn must_rejoin(group: &ConsumerGroup, soft: &Soft, env: &Env, group_id: &GroupId
     let is_unreleased = |(topic, partition): (&TopicId, i32)| {
         !current.assigned_partitions.contains(topic, partition) && !group.holders.of(topic, partition).is_empty()
     };
+    let target = group.target_of(member_id).map(|target| unpaused(target, env, group_id));
     match MemberState::from_byte(current.state) {
-        MemberState::Stable => false,
-        MemberState::UnreleasedPartitions => {
-            // Each rejoin interrupts the member, so wait until it can get all of its new partitions at once.
-            let Some(target) = group.target_of(member_id) else { return true };
-            !target.iter().any(is_unreleased)
+        // Only holds change the target within an epoch. A rejoin cannot get the topics that the member has dropped.
+        MemberState::Stable => {
+            group.epoch() == group.assignment_epoch()
+                && target.is_some_and(|target| !current.assigned_partitions.equals(&target))
         }
+        // Each rejoin interrupts the member, so wait until it can get all of its new partitions at once.
+        MemberState::UnreleasedPartitions => target.is_none_or(|target| !target.iter().any(is_unreleased)),
         MemberState::UnrevokedPartitions | MemberState::Unknown => true,
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use streamkeeper_base::types::{GroupId, MemberId, TopicId, TopicName, TopicPartition};
 use streamkeeper_protocol::member_epoch::LEAVE_STATIC_EPOCH;
 
+use super::holds::unpaused;
 use super::reconcile::MemberState;
 use super::records::{ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue};
 use super::{ConsumerGroup, ConsumerGroupState};
@@ -143,7 +144,7 @@ impl Explainer<'_> {
             return None;
         }
 
-        let target = self.group.target_of(member_id)?;
+        let target = unpaused(self.group.target_of(member_id)?, self.env, self.group_id);
         let unreleased = target.filter(|topic, partition| !current.assigned_partitions.contains(topic, partition));
         let holders = unreleased.iter().flat_map(|(topic, partition)| self.group.holders.of(topic, partition));
         let holders = holders.filter(|holder| *holder != member_id).cloned().collect();

@@ -13,6 +13,7 @@ pub mod explain;
 mod group;
 pub(super) mod heartbeat;
 pub(super) mod history;
+mod holds;
 mod invariants;
 mod member;
 mod membership;

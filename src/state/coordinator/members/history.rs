@@ -82,6 +82,8 @@ pub enum Cause {
     TopicsNotReady,
     /// The named setting, which affects the assignment, changed.
     ConfigChanged(String),
+    /// A hold on a classic group began or ended.
+    HoldsChanged,
     /// The initial rebalance delay elapsed.
     InitialDelayOver,
     /// A deferred assignment was computed. It was deferred because members had left or the previous assignment was too
@@ -175,6 +177,7 @@ impl Cause {
             | Self::TopicsNotReady
             | Self::InitialDelayOver
             | Self::AssignmentDue
+            | Self::HoldsChanged
             | Self::NextStep => "",
         }
     }

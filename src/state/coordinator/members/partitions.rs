@@ -187,7 +187,6 @@ impl<K: PartitionKey> PartitionEpochs<K> {
         self.0.is_empty()
     }
 
-    #[cfg(test)]
     pub(crate) fn len(&self) -> usize {
         self.0.values().map(BTreeMap::len).sum()
     }
@@ -225,6 +224,11 @@ impl<K: PartitionKey> PartitionEpochs<K> {
     /// The partitions that are not in `other`, with their epochs.
     pub(crate) fn difference(&self, other: &PartitionSet<K>) -> Self {
         self.filter(|key, partition| !other.contains(key, partition))
+    }
+
+    /// Whether this set has exactly the partitions of `other`.
+    pub(crate) fn equals(&self, other: &PartitionSet<K>) -> bool {
+        self.iter().map(|(key, partition, _)| (key, partition)).eq(other.iter())
     }
 
     /// Whether this set has no partition in common with `other`.

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use streamkeeper_base::types::{ErrorCode, GroupId, TopicImage, TopicName};
+use streamkeeper_base::types::{ErrorCode, GroupId, TopicId, TopicImage, TopicName};
 use streamkeeper_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use streamkeeper_protocol::messages::offset_commit_response::{
     OffsetCommitResponsePartition, OffsetCommitResponseTopic,
@@ -41,11 +41,29 @@ pub(crate) fn decide(
         env,
     };
     let required_lsn = env.image.lsn.max(coordinator.lsn_of(&context.request.group_id));
-    let group_error = commit.validate(coordinator, soft).err();
+    let mut group_error = commit.validate(coordinator, soft).err();
+    let members = || coordinator.members_of(&context.request.group_id, env);
+    let is_from_member = !context.request.member_id.is_empty();
+    let mut is_reset = false;
     if group_error.is_none() {
         classic::heartbeat::on_offset_commit(soft, env, context);
+    } else if !is_from_member
+        && context.request.generation_id_or_member_epoch < 0
+        && let Some(members) = members()
+        && let Some(result) = members.check_reset(soft, env, &commit.known_partitions().collect::<Vec<_>>())
+    {
+        (group_error, is_reset) = (result.err(), result.is_ok());
     }
-    let (response, accepted_offsets) = commit.evaluate(group_error);
+    let (response, mut accepted_offsets) = commit.evaluate(group_error);
+    if is_reset && let Some(members) = members() {
+        members.raise_fence(soft, positions(&accepted_offsets).map(|(topic, partition, _)| (topic, partition)));
+    } else if is_from_member
+        && !soft.fences.is_empty()
+        && let Some(members) = members()
+    {
+        let fenced = members.fenced(soft, &context.request.member_id, positions(&accepted_offsets));
+        accepted_offsets.retain(|((_, partition), value)| !fenced.contains(&value.topic_id, *partition));
+    }
 
     let group = GroupId::from(&*context.request.group_id);
     let records = accepted_offsets.into_iter().map(|((topic, partition), value)| Record::OffsetCommit {
@@ -75,6 +93,11 @@ pub(super) struct CommitHandler<'a> {
 
 /// The offsets to store, sorted by topic and partition.
 type AcceptedOffsets = Vec<((TopicName, i32), OffsetCommitValue)>;
+
+/// The topic, the partition and the offset of each.
+pub(super) fn positions(offsets: &AcceptedOffsets) -> impl Iterator<Item = (TopicId, i32, i64)> {
+    offsets.iter().map(|((_, partition), value)| (value.topic_id, *partition, value.offset))
+}
 
 impl<'a> CommitHandler<'a> {
     fn look_up(&self, topic: &OffsetCommitRequestTopic) -> Result<&'a TopicImage, ErrorCode> {

@@ -6,6 +6,7 @@
 
 use std::ops::Bound;
 
+use streamkeeper_base::types::holds::Holds;
 use streamkeeper_base::types::{ExpiryTime, GroupId, MetadataImage, TimestampMs};
 
 use super::group_rules;
@@ -100,6 +101,7 @@ pub fn has_expired_offsets(coordinator: &Coordinator, soft: &Soft, env: &Env) ->
 
 struct Sweep<'a> {
     image: &'a MetadataImage,
+    wall: TimestampMs,
     time: ExpiryTime,
     retention_ms: i64,
 }
@@ -107,7 +109,7 @@ struct Sweep<'a> {
 impl<'a> Sweep<'a> {
     fn new(env: &'a Env) -> Self {
         let retention_ms = i64::from(env.config.offsets_retention_minutes) * MS_PER_MINUTE;
-        Self { image: &env.image, time: env.expiry_time(), retention_ms }
+        Self { image: &env.image, wall: env.wall(), time: env.expiry_time(), retention_ms }
     }
 
     /// Expires one group's offsets, and deletes the group if it ends up empty. Returns the position to resume from if
@@ -122,6 +124,9 @@ impl<'a> Sweep<'a> {
     ) -> Option<Position> {
         step.spend(1);
         let retention_start = group_rules::retention_start(group, live)?;
+        if !Holds::of(self.image, id, self.wall).is_empty() {
+            return None;
+        }
         let initial_record_count = step.records.len();
         // Caches the result of `is_in_use` across the partitions of one topic.
         let mut last_topic: Option<(&TopicKey, bool)> = None;

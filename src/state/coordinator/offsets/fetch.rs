@@ -19,7 +19,8 @@ use streamkeeper_protocol::{ResponseMeter, StrBytes, TooLarge, message, topic_id
 use super::group_rules;
 use super::topic_lookup::TopicLookup;
 use super::topic_offsets::CommittedOffset;
-use crate::coordinator::{Coordinator, Group};
+use crate::coordinator::consumer::Partitions;
+use crate::coordinator::{Coordinator, Group, Soft};
 use crate::{Decision, Env, RequestContext};
 
 /// The first version with a top-level error code.
@@ -31,6 +32,7 @@ const NO_LEADER_EPOCH: i32 = -1;
 /// Handles an `OffsetFetch` request.
 pub(crate) fn decide(
     coordinator: &Coordinator,
+    soft: &mut Soft,
     env: &Env,
     context: &RequestContext<OffsetFetchRequest>,
 ) -> Decision<Coordinator> {
@@ -50,6 +52,11 @@ pub(crate) fn decide(
             Ok(topics) => message!(OffsetFetchResponseGroup { group_id: request.group_id.clone(), topics: topics }),
             Err(code) => group_error_response(request, context.version, code),
         };
+        if !soft.fences.is_empty()
+            && let Some(members) = coordinator.members_of(&request.group_id, env)
+        {
+            members.on_fetch(soft, (&context.client_id, &context.client_host), &fetcher.returned(&group));
+        }
         groups.push(group);
     }
     Decision::respond(context, build_response(groups, context.version), required_lsn)
@@ -187,6 +194,18 @@ impl OffsetFetcher<'_> {
             }
         }
         Ok(topics)
+    }
+
+    /// The partitions whose offsets a response has.
+    fn returned(&self, group: &OffsetFetchResponseGroup) -> Partitions {
+        let mut returned = Partitions::default();
+        for topic in &group.topics {
+            if let Ok(image) = self.lookup.find(self.image, &topic.name, topic_id(topic.topic_id)) {
+                let partitions = topic.partitions.iter().filter(|partition| partition.error_code == 0);
+                returned.insert_all(&image.id, partitions.map(|partition| partition.partition_index));
+            }
+        }
+        returned
     }
 
     fn is_unstable(&self, group: &Group, topic: &TopicImage, partition: i32) -> bool {

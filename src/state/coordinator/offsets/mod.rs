@@ -7,6 +7,7 @@ pub(crate) mod commit;
 pub(crate) mod delete;
 mod drained_groups;
 pub mod expiry;
+pub(super) mod fence;
 pub(crate) mod fetch;
 mod group_rules;
 mod pending;

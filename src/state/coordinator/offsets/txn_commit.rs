@@ -14,7 +14,7 @@ use streamkeeper_protocol::messages::{
 };
 use streamkeeper_protocol::versions::TXN_OFFSET_IDS_SINCE;
 
-use super::commit::CommitHandler;
+use super::commit::{CommitHandler, positions};
 use super::topic_lookup::TopicLookup;
 use crate::coordinator::classic::LiveGroup;
 use crate::coordinator::{Coordinator, Record, Soft};
@@ -43,6 +43,15 @@ pub(crate) fn decide(
         txn_error.or_else(|| commit.validate(coordinator, soft).err())
     };
     let (response, accepted_offsets) = commit.evaluate(group_error);
+    // The output would be committed without an offset that is ignored, so the transaction must abort.
+    if !soft.fences.is_empty()
+        && let Some(members) = coordinator.members_of(&request.group_id, env)
+        && !members.group.kind.is_empty()
+        && !members.fenced(soft, &request.member_id, positions(&accepted_offsets)).is_empty()
+    {
+        let response = commit.evaluate(Some(ErrorCode::IllegalGeneration)).0;
+        return Decision::respond(context, to_txn_response(response), required_lsn);
+    }
 
     let group = GroupId::from(&*request.group_id);
     let producer_id = ProducerId(context.request.producer_id);

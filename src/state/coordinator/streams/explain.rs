@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use streamkeeper_base::config::{GroupConfig, TopologyUpdates};
+use streamkeeper_base::types::holds::Holds;
 use streamkeeper_base::types::{CollectMap, GroupId, MemberId};
 use streamkeeper_protocol::member_epoch::LEAVE_STATIC_EPOCH;
 
 use super::configure::ConfiguredTopology;
+use super::holds::unpaused;
 use super::moves::{self, ExplainedMoves};
 use super::reconcile::{MemberState, pending_revocation};
 use super::records::{
@@ -74,6 +76,7 @@ pub(in crate::coordinator) fn describe(
         soft_group,
         env,
         config: config::effective(env, &stats.id, group),
+        holds: stats.holds.clone(),
         configured: group.topology.as_ref().and_then(|topology| configured(soft_group, topology, &env.image).ok()),
     };
     let members = explainer.members();
@@ -96,6 +99,7 @@ struct Explainer<'a> {
     soft_group: Option<&'a SoftGroup>,
     env: &'a Env,
     config: GroupConfig,
+    holds: Holds,
     /// `None` if the group has no valid topology.
     configured: Option<Arc<ConfiguredTopology>>,
 }
@@ -106,7 +110,7 @@ type Subtopologies<'a> = BTreeMap<&'a SubtopologyId, &'a Subtopology>;
 
 impl Explainer<'_> {
     fn into_details(self) -> StreamsDetails {
-        let Self { group_id, group, soft_group, env, config, configured, .. } = self;
+        let Self { group_id, group, soft_group, env, config, configured, holds, .. } = self;
         let topology = group.topology.as_ref();
         let problem = configured.as_ref().and_then(|configured| configured.problem.as_ref());
         // Missing internal topics are created on demand.
@@ -120,7 +124,7 @@ impl Explainer<'_> {
                 metadata: metadata.clone(),
                 assigned: current.map(|current| current.assigned.clone()).unwrap_or_default(),
                 revoking: current.map(|current| pending_revocation(current).to_tasks()).unwrap_or_default(),
-                target: group.target_of(id).cloned().unwrap_or_default(),
+                target: group.target_of(id).map(|target| unpaused(target, topology, &holds).into_owned()).unwrap_or_default(),
             }
         });
         StreamsDetails {
@@ -253,8 +257,8 @@ impl Explainer<'_> {
         if state != MemberState::UnreleasedTasks {
             return None;
         }
-        let target = self.group.target_of(member_id)?;
-        let tasks = unassigned_tasks(target, &current.assigned);
+        let target = unpaused(self.group.target_of(member_id)?, self.group.topology.as_ref(), &self.holds);
+        let tasks = unassigned_tasks(&target, &current.assigned);
         let process_of = |member_id: &MemberId| self.group.members.get(member_id).map(|metadata| &metadata.process_id);
         let mut others = BTreeSet::new();
         for (id, partition) in tasks.iter() {

@@ -19,6 +19,7 @@ pub(super) mod heartbeat;
 pub(super) mod held_joins;
 pub(crate) mod history;
 pub(super) mod internal_topics;
+mod holds;
 mod invariants;
 mod lags;
 mod logs;

@@ -50,6 +50,8 @@ pub(super) struct Candidate<'a> {
     pub(super) metadata: &'a StreamsGroupMemberMetadataValue,
     pub(super) current: Option<&'a StreamsGroupCurrentMemberAssignmentValue>,
     pub(super) target: Option<&'a Tasks>,
+    /// The active tasks of `target` that a hold keeps from running. They count as the member's, so that they stay.
+    pub(super) paused: TaskSet,
     pub(super) task_offsets: Option<&'a Arc<TaskOffsets>>,
     pub(super) task_end_offsets: Option<&'a Arc<TaskOffsets>>,
     pub(super) restores: Option<&'a Arc<Restores>>,
@@ -115,6 +117,7 @@ pub(super) fn candidates<'a>(
             metadata,
             current: group.current.get(member_id),
             target: group.target_of(member_id),
+            paused: TaskSet::default(),
             task_offsets: soft_member.map(|member| &member.task_offsets),
             task_end_offsets: soft_member.map(|member| &member.task_end_offsets),
             restores: soft_member.map(|member| &member.restores),
@@ -268,8 +271,12 @@ impl Candidate<'_> {
     }
 
     fn uncopied(&self) -> Uncopied {
+        let mut active = self.current.map(|current| current.assigned.active.clone()).unwrap_or_default();
+        for (subtopology, partition) in self.paused.iter() {
+            active.insert(subtopology, partition, 0);
+        }
         Uncopied {
-            active: self.current.map(|current| current.assigned.active.clone()).unwrap_or_default(),
+            active,
             offsets: self.task_offsets.cloned().unwrap_or_default(),
             end_offsets: self.task_end_offsets.cloned().unwrap_or_default(),
             restores: self.restores.cloned().unwrap_or_default(),
@@ -279,13 +286,17 @@ impl Candidate<'_> {
     /// Returns the member's input without the [`Uncopied`] parts.
     fn spec(&self) -> MemberSpec {
         let assigned = self.current.map(|current| &current.assigned);
+        let mut standby = assigned.map(|tasks| tasks.standby.clone()).unwrap_or_default();
+        for (subtopology, partition) in self.paused.iter() {
+            standby.remove(subtopology, partition);
+        }
         MemberSpec {
             instance_id: self.metadata.instance_id.clone(),
             process_id: self.metadata.process_id.clone(),
             rack_id: self.metadata.rack_id.clone(),
             client_tags: self.metadata.client_tags.clone(),
             active: TaskSet::default(),
-            standby: assigned.map(|tasks| tasks.standby.clone()).unwrap_or_default(),
+            standby,
             warmup: assigned.map(|tasks| tasks.warmup.clone()).unwrap_or_default(),
             task_offsets: TaskOffsets::new(),
             task_end_offsets: TaskOffsets::new(),

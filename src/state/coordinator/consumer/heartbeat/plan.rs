@@ -7,6 +7,7 @@ use streamkeeper_base::types::MemberId;
 
 use super::{HeartbeatView, lookup};
 use crate::coordinator::consumer::assignor::{self, Assignment};
+use crate::coordinator::consumer::holds::unpaused;
 use crate::coordinator::consumer::member::{self, MemberRequest};
 use crate::coordinator::consumer::reconcile::{MemberState, ReconcileStep, reconcile};
 use crate::coordinator::consumer::records::{
@@ -219,19 +220,21 @@ fn reconcile_member(
         Some((_, metadata)) => metadata.assignment_epoch,
         None => group.assignment_epoch(),
     };
-    let is_reconciled =
-        MemberState::from_byte(current.state) == MemberState::Stable && current.member_epoch == target_epoch;
+    let empty = Partitions::default();
+    let new_target = plan.next_target.as_ref().and_then(|(targets, _)| targets.get(&plan.member.member_id));
+    let target = unpaused(new_target.or(plan.member.target).unwrap_or(&empty), view.env, &view.group_id);
+    let is_reconciled = MemberState::from_byte(current.state) == MemberState::Stable
+        && current.member_epoch == target_epoch
+        && current.assigned_partitions.equals(&target);
     if is_reconciled && !plan.subscription_changes() {
         return Ok(None);
     }
 
-    let empty = Partitions::default();
-    let new_target = plan.next_target.as_ref().and_then(|(targets, _)| targets.get(&plan.member.member_id));
     let is_this_member = |other: &MemberId| *other == plan.member.member_id || Some(other) == plan.member.replaces;
     let next = reconcile(&ReconcileStep {
         current,
         target_epoch,
-        target: new_target.or(plan.member.target).unwrap_or(&empty),
+        target: &target,
         owned,
         is_subscribed: &|topic| plan.topics().is_subscribed(plan.metadata(), &view.env.image, topic),
         is_held_by_other: &|topic, partition| !group.holders.of(&topic, partition).iter().all(is_this_member),

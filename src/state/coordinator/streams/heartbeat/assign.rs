@@ -12,6 +12,7 @@ use crate::coordinator::streams::config::{self, AssignorKind};
 use crate::coordinator::streams::records::StreamsGroupMetadataValue;
 use crate::coordinator::streams::soft::steps::Steps;
 use crate::coordinator::streams::target::{self, Candidate, Delay};
+use crate::coordinator::streams::tasks::TaskSet;
 use crate::coordinator::{AssignmentTask, TaskInput};
 
 impl TargetUpdate {
@@ -112,6 +113,7 @@ fn candidates<'p>(view: &HeartbeatView<'p, 'p>, plan: &'p HeartbeatPlan<'p>) -> 
         metadata: plan.metadata(),
         current: Some(&plan.member.current),
         target: plan.member.target,
+        paused: TaskSet::default(),
         task_offsets: plan.offsets.offsets.as_ref().or(stored_offsets),
         task_end_offsets: plan.offsets.end_offsets.as_ref().or(stored_end_offsets),
         restores: Some(&plan.offsets.restores),
@@ -120,5 +122,11 @@ fn candidates<'p>(view: &HeartbeatView<'p, 'p>, plan: &'p HeartbeatPlan<'p>) -> 
         may_be_replaced: false,
     };
     candidates.insert(plan.member.member_id.clone(), candidate);
+    for candidate in candidates.values_mut().filter(|_| !plan.holds.is_empty()) {
+        let Some(target) = candidate.target else { continue };
+        let paused = target.active.difference(&plan.unpaused(target).active);
+        let is_warming_up = |id: &str, partition| candidate.current.is_some_and(|current| current.assigned.warmup.contains(id, partition));
+        candidate.paused = paused.filter(|id, partition| !view.group.ownership.active.is_held(id, partition) && !is_warming_up(id, partition));
+    }
     candidates
 }

@@ -1,10 +1,12 @@
 //! Plans the changes that a heartbeat makes. Nothing is stored until the plan is complete, so each step reads the
 //! results of earlier steps from the plan.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use streamkeeper_base::config::GroupConfig;
+use streamkeeper_base::types::holds::Holds;
 use streamkeeper_base::types::{MemberId, ProcessId};
 use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
 use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
@@ -19,7 +21,7 @@ use crate::coordinator::streams::configure::ConfiguredTopology;
 use crate::coordinator::streams::group::NO_TOPOLOGY_EPOCH;
 use crate::coordinator::streams::group_epoch::NextMetadata;
 use crate::coordinator::streams::ownership::Ownership;
-use crate::coordinator::streams::reconcile::{MemberState, ReconcileStep, reconcile};
+use crate::coordinator::streams::reconcile::{MemberState, ReconcileStep, is_reconciled, reconcile};
 use crate::coordinator::streams::records::{
     StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMemberMetadataValue, StreamsGroupMetadataValue,
     StreamsGroupTopologyValue,
@@ -29,7 +31,7 @@ use crate::coordinator::streams::status::Status;
 use crate::coordinator::streams::target::{Delay, Target};
 use crate::coordinator::streams::tasks::Tasks;
 use crate::coordinator::streams::topology_update::OfferedTopology;
-use crate::coordinator::streams::{StreamsGroup, member, source_regex, wire};
+use crate::coordinator::streams::{StreamsGroup, holds, member, source_regex, wire};
 use crate::coordinator::{AssignmentTask, GroupError};
 
 /// The changes that a heartbeat makes. A `next_` field is `None` if that record is unchanged.
@@ -44,6 +46,7 @@ pub(super) struct HeartbeatPlan<'a> {
     pub(super) next_topology: Option<StreamsGroupTopologyValue>,
     pub(super) topology_epoch: i32,
     pub(super) configured: Arc<ConfiguredTopology>,
+    pub(super) holds: Holds,
     pub(super) owned: Option<Tasks>,
     /// The member's `SoftMember::owned_fingerprint` after the heartbeat.
     pub(super) owned_fingerprint: Option<u64>,
@@ -89,6 +92,11 @@ impl HeartbeatPlan<'_> {
     /// Returns the member's current assignment after the heartbeat.
     pub(super) fn current(&self) -> &StreamsGroupCurrentMemberAssignmentValue {
         self.next_current.as_ref().unwrap_or(&self.member.current)
+    }
+
+    /// What a member is to run of its target.
+    pub(super) fn unpaused<'t>(&self, target: &'t Tasks) -> Cow<'t, Tasks> {
+        holds::unpaused(target, self.next_topology.as_ref().or(self.group.topology.as_ref()), &self.holds)
     }
 
     /// Returns the epoch of the target assignment after the heartbeat.
@@ -165,6 +173,7 @@ pub(super) fn build<'a>(
         next_metadata,
         next_topology,
         configured,
+        holds: Holds::of(&view.env.image, &view.group_id, view.env.wall()),
         owned,
         owned_fingerprint,
         offsets,
@@ -225,17 +234,18 @@ fn triggers_assignment(
 fn reconcile_member(plan: &HeartbeatPlan<'_>) -> Result<Option<StreamsGroupCurrentMemberAssignmentValue>, GroupError> {
     let current = &*plan.member.current;
     let target_epoch = plan.assignment_epoch();
-    if MemberState::from_byte(current.state) == MemberState::Stable && current.member_epoch == target_epoch {
-        return Ok(None);
-    }
     let no_tasks = Tasks::default();
     let computed = plan.target.computed.as_ref().and_then(|target| target.assignment.get(&plan.member.member_id));
+    let target = plan.unpaused(computed.or(plan.member.target).unwrap_or(&no_tasks));
+    if is_reconciled(current, target_epoch, &target) {
+        return Ok(None);
+    }
     let adjusted = adjusted_ownership(plan);
     let next = reconcile(&ReconcileStep {
         process_id: &plan.metadata().process_id,
         current,
         target_epoch,
-        target: computed.or(plan.member.target).unwrap_or(&no_tasks),
+        target: &target,
         owned: plan.owned.as_ref(),
         ownership: adjusted.as_ref().unwrap_or(&plan.group.ownership),
     })?;

@@ -27,7 +27,7 @@ pub(super) fn settled(plan: &HeartbeatPlan<'_>, config: GroupConfig, env: &Env) 
     let is_unchanged = plan.next_group_metadata.is_none() && plan.next_topology.is_none();
     let is_ready = plan.configured.is_ready() && plan.configured.missing_internal.is_empty();
     let is_assigned = group.epoch() == group.assignment_epoch();
-    if !is_unchanged || !is_ready || !is_assigned || group.uses_draft() {
+    if !is_unchanged || !is_ready || !is_assigned || group.uses_draft() || !plan.holds.is_empty() {
         return None;
     }
     Some(Box::new(Settled::new(group.epoch(), config, env)))
@@ -139,6 +139,10 @@ fn unchanged_member<'a>(
 
     let soft_member = soft_group.members.get(member_id);
     let target = group.target_of(member_id)?;
+    // A hold has ended, and the member has yet to get its tasks back.
+    if current.assigned.active.len() != target.active.len() {
+        return None;
+    }
     let follows_changelogs =
         !target.standby.is_empty() || soft_member.is_some_and(|member| !member.task_end_offsets.is_empty());
     let tracks_restores = !target.warmup.is_empty()

@@ -62,14 +62,23 @@ pub(crate) struct ReconcileStep<'a> {
     pub(crate) ownership: &'a Ownership,
 }
 
+/// Whether a member has reached its target. Within an epoch, a hold can pause or resume active tasks.
+pub(crate) fn is_reconciled(current: &StreamsGroupCurrentMemberAssignmentValue, target_epoch: i32, target: &Tasks) -> bool {
+    MemberState::from_byte(current.state) == MemberState::Stable
+        && current.member_epoch == target_epoch
+        && current.assigned.active.equals(&target.active)
+}
+
 /// Returns the member's next assignment, which equals the current one if no progress is possible yet.
 pub(crate) fn reconcile(input: &ReconcileStep<'_>) -> Result<StreamsGroupCurrentMemberAssignmentValue, GroupError> {
     let current = input.current;
     match MemberState::from_byte(current.state) {
-        MemberState::Stable if current.member_epoch == input.target_epoch => Ok(current.clone()),
+        MemberState::Stable if is_reconciled(current, input.target_epoch, input.target) => Ok(current.clone()),
         MemberState::Stable | MemberState::UnreleasedTasks => Ok(compute_next_assignment(input, current.member_epoch)),
         MemberState::UnrevokedTasks if still_owns(input.owned, &pending_revocation(current)) => Ok(current.clone()),
-        MemberState::UnrevokedTasks => Ok(compute_next_assignment(input, current.member_epoch.saturating_add(1))),
+        MemberState::UnrevokedTasks => {
+            Ok(compute_next_assignment(input, current.member_epoch.saturating_add(1).min(input.target_epoch)))
+        }
         MemberState::Unknown if input.owned.is_some_and(Tasks::is_empty) => {
             Ok(compute_next_assignment(input, input.target_epoch))
         }

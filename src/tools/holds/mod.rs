@@ -1,0 +1,181 @@
+//! Acts on a running group through its holds (`base/types/holds.rs`).
+
+mod commands;
+pub(super) mod spec;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use streamkeeper_base::types::ErrorCode;
+use streamkeeper_base::types::holds::{Action, Hold, Holds, Selection};
+use streamkeeper_base::types::printable::shell_quoted;
+use streamkeeper_client::admin::{GroupDetails, GroupState, GroupType, TopicPartition};
+use streamkeeper_protocol::consumer::is_standard_assignor;
+
+use super::ToolError;
+use super::command::Session;
+use super::group_options::FORCE;
+use super::scope::TopicArgument;
+use super::stop_signals::until_signal;
+
+/// How long a command waits for the members to let go. That is longer than a dead static member's default session.
+const RELEASE_WAIT_MS: i64 = 60_000;
+/// How long the pause for a reset lasts if its command is killed.
+const RESET_PAUSE_MS: i64 = RELEASE_WAIT_MS + 30_000;
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// A reset of more partitions pauses their whole topics, which keeps the config small.
+const LISTED_PARTITIONS_MAX: usize = 1_000;
+
+pub(super) fn selection_of(topics: &[TopicArgument]) -> Selection {
+    let mut selection = Selection::default();
+    for TopicArgument { topic, partitions } in topics {
+        selection.add(topic, partitions);
+    }
+    selection
+}
+
+/// Rejects a group whose members would not obey a hold.
+fn check_obeys(group: &GroupDetails) -> Result<(), ToolError> {
+    let GroupDetails { protocol, assignor, .. } = group;
+    let reason = match group.group.group_type {
+        GroupType::Share => "it is a share group; stop its members instead".to_owned(),
+        GroupType::Classic if group.members.is_empty() => return Ok(()),
+        GroupType::Classic if protocol != "consumer" => {
+            format!("its members use the protocol '{protocol}'; for Kafka Connect, use its own pause")
+        }
+        GroupType::Classic if assignor == "stream" => {
+            "Kafka Streams fails if its classic assignment is changed; stop it, or use group.protocol=streams".to_owned()
+        }
+        // A group that is rebalancing shows no assignor.
+        GroupType::Classic if !assignor.is_empty() && !is_standard_assignor(assignor) => {
+            format!("its assignor '{assignor}' may keep its own list of partitions; stop the members instead")
+        }
+        _ => return Ok(()),
+    };
+    Err(ToolError::failed(format!("group '{}' cannot be changed while it runs: {reason}", group.group.group_id)))
+}
+
+/// A change of offsets in a running group.
+pub(super) struct RunningReset {
+    group_id: String,
+    selection: Selection,
+}
+
+impl Session {
+    /// Checks that these offsets of a group can be changed while it runs. Returns `None` if it has no members.
+    pub(super) fn running_reset<'a>(
+        &self,
+        group: Option<&GroupDetails>,
+        partitions: impl ExactSizeIterator<Item = &'a TopicPartition>,
+    ) -> Result<Option<RunningReset>, ToolError> {
+        let count = partitions.len();
+        let Some(group) = group.filter(|group| group.group.state != GroupState::Empty && count > 0) else {
+            return Ok(None);
+        };
+        let group_id = group.group.group_id.clone();
+        check_obeys(group)?;
+        let mut selection = Selection::default();
+        for TopicPartition { topic, partition } in partitions {
+            selection.add(topic, &BTreeSet::from_iter((count <= LISTED_PARTITIONS_MAX).then_some(*partition)));
+        }
+
+        if let Some(topology) = &group.topology {
+            if let Some(topic) = topology.internal_topics().iter().find(|topic| selection.0.contains_key(*topic)) {
+                return Err(ToolError::failed(format!(
+                    "{topic} is an internal topic of the running group '{group_id}'; change only its input topics"
+                )));
+            }
+            if topology.subtopologies.iter().any(|it| !it.changelog_topics.is_empty()) && !self.options.has(FORCE) {
+                return Err(ToolError::failed(format!(
+                    "group '{group_id}' keeps its state, which would count replayed records twice and miss skipped ones; \
+                     pass --force, or stop it and use `groups reset-application`"
+                )));
+            }
+        }
+        Ok(Some(RunningReset { group_id, selection }))
+    }
+
+    /// Runs `change` while the partitions of `resets` are paused. The broker stores an offset only then.
+    pub(super) async fn while_paused(
+        &mut self,
+        resets: &[RunningReset],
+        change: impl AsyncFnOnce(&mut Self) -> Result<(), ToolError>,
+    ) -> Result<(), ToolError> {
+        if resets.is_empty() {
+            return change(self).await;
+        }
+        // The reason tells this command's holds from those of another one.
+        let reason = format!("offset reset {:04x}", streamkeeper_base::types::random_seed() % 0x1_0000);
+        let mut paused_count = 0;
+        let work = async {
+            for RunningReset { group_id, selection } in resets {
+                let hold = Hold::new(Action::Pause(selection.clone()), &reason);
+                paused_count += 1;
+                self.add_hold(group_id, Hold { duration_ms: Some(RESET_PAUSE_MS), ..hold }).await?;
+            }
+            for RunningReset { group_id, selection } in resets {
+                self.await_release(group_id, selection).await?;
+            }
+            change(self).await
+        };
+        let result = until_signal(async { Ok::<_, String>(work.await) }).await;
+        let mut result = result.unwrap_or_else(|reason| Err(ToolError::failed(reason)));
+        for RunningReset { group_id, .. } in resets.iter().take(paused_count) {
+            result = result.and(self.end_holds(group_id, |hold| hold.reason == reason).await.map(drop));
+        }
+        result
+    }
+
+    async fn add_hold(&mut self, group_id: &str, hold: Hold) -> Result<(), ToolError> {
+        self.admin.add_holds(group_id, &Holds(vec![hold])).await.map_err(|error| match error.code() {
+            Some(ErrorCode::InvalidConfig | ErrorCode::InvalidRequest) => {
+                ToolError::failed(format!(
+                    "this cluster has no holds, so it cannot act on group '{group_id}' while that runs; stop its members \
+                     first (a killed member stays until its session times out)"
+                ))
+            }
+            _ => error.into(),
+        })
+    }
+
+    /// Removes the selected holds, and returns them.
+    async fn end_holds(&mut self, group_id: &str, is_selected: impl Fn(&Hold) -> bool) -> Result<Holds, ToolError> {
+        let mut holds = self.admin.holds(group_id).await?;
+        holds.0.retain(is_selected);
+        if !holds.is_empty() {
+            self.admin.remove_holds(group_id, &holds).await?;
+        }
+        Ok(holds)
+    }
+
+    /// Waits until no member reads the paused partitions, and their offsets are final.
+    async fn await_release(&mut self, group_id: &str, selection: &Selection) -> Result<(), ToolError> {
+        let deadline = self.clock.now().plus_ms(RELEASE_WAIT_MS);
+        while let Some(obstacle) = self.obstacle(group_id, selection).await? {
+            if self.clock.now() >= deadline {
+                return Err(ToolError::failed(format!("after {} s, {obstacle}", RELEASE_WAIT_MS / 1000)));
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    async fn obstacle(&mut self, group_id: &str, selection: &Selection) -> Result<Option<String>, ToolError> {
+        let Some(group) = self.describe_one(group_id).await? else { return Ok(None) };
+        check_obeys(&group)?;
+        let word = shell_quoted(group_id);
+        if let Some(member_id) = self.admin.readers(&group, selection).await?.first() {
+            let command = self.options.suggested_command(&format!("groups remove-member {word} {}", shell_quoted(member_id)));
+            return Ok(Some(format!("member {member_id} has not let go; if it is stuck, run `{command}`")));
+        }
+        if !matches!(group.group.state, GroupState::Stable | GroupState::Empty) {
+            return Ok(Some(format!(
+                "the group is {}; `streamkeeper explain {word}` names the member that it waits for, and `groups \
+                 remove-member` removes one that is stuck",
+                group.group.state
+            )));
+        }
+        let pending = self.admin.pending_offset(group_id, selection).await?;
+        Ok(pending.map(|partition| format!("an open transaction has the offset of {partition}; see `transactions list`")))
+    }
+}
