@@ -18,6 +18,7 @@ use super::update::GroupUpdate;
 use crate::Activity;
 use crate::coordinator::TimerKey;
 use crate::coordinator::members::history::{Cause, truncated_id};
+use crate::coordinator::members::presence::arm_grace;
 
 /// How often a dead member's open transaction is checked.
 const TRANSACTION_CHECK_MS: i64 = 200;
@@ -181,7 +182,8 @@ impl GroupUpdate<'_> {
         if let Some(session_end) = death.map(|death| death.session_end).filter(|end| self.env.now < *end)
             && self.would_stall_without(member)
         {
-            return self.arm_session(member_id, TRANSACTION_CHECK_MS.min(session_end.0 - self.env.now.0));
+            arm_grace(self.timers, self.group_id, self.env.now.plus_ms(TRANSACTION_CHECK_MS));
+            return self.arm_session(member_id, session_end.0 - self.env.now.0);
         }
         // A member with a parked request is not expected to heartbeat, so it stays. A new member is removed even though
         // its join is parked, because its client may have died unnoticed.

@@ -597,7 +597,11 @@ fn dead_consumer_stays_until_its_transaction_or_its_session_ends_or_the_group_re
         assert_eq!(group.members(), ["a", "b"]);
         group
     };
-    assert_eq!(after_ten_seconds().ms_until_stable(&["a"]), 33_900);
+    let mut group = after_ten_seconds();
+    // `explain` derives the member's times from this timer.
+    let session = TimerKey::Session("g".into(), group.client("b").member_id.as_str().into());
+    assert_eq!(group.harness.soft.timers.deadline(&session), Some(group.harness.env.now.plus_ms(33_900)));
+    assert_eq!(group.ms_until_stable(&["a"]), 33_900);
 
     let mut group = after_ten_seconds();
     let records = group.harness.coordinator.end_transaction(&group.harness.env.image, ProducerId(0), false);

@@ -269,6 +269,10 @@ impl Presence {
         env: &Env,
         group_id: &GroupId,
     ) {
+        // A classic group may have put off the removal of a dead member.
+        for (member_id, _) in self.members_of(group_id).filter(|(_, member)| matches!(member.link, Link::Dead(_))) {
+            timers.set(timers::session(group_id, member_id), env.now);
+        }
         // A witness is as good as every later one of its kind.
         for must_have_joined in [false, true] {
             let witnesses = self.members_of(group_id).filter_map(|(_, member)| match (member.link, member.classic?) {
@@ -401,7 +405,7 @@ impl Presence {
 }
 
 /// Makes the group's grace timer fire no later than `at`.
-fn arm_grace(timers: &mut Timers<TimerKey>, group_id: &GroupId, at: TimestampMs) {
+pub(in crate::coordinator) fn arm_grace(timers: &mut Timers<TimerKey>, group_id: &GroupId, at: TimestampMs) {
     let key = TimerKey::Grace(group_id.clone());
     if timers.deadline(&key).is_none_or(|armed| at < armed) {
         timers.set(key, at);
