@@ -143,6 +143,7 @@ impl Fixture {
             handle,
             metrics,
             fetch_sessions: FetchSessionCache::new(setup.session_slots, 1),
+            skipping_readers: crate::handlers::fetch::SkippingReaders::default(),
             share_fetch_locks: super::handlers::share::ShareFetchLocks::default(),
             produce_rules: RulesCache::default(),
             rejection_log: RejectionLog::default(),

@@ -4,11 +4,11 @@ use crate::common_options::{ACTIONS_TITLE, CONNECTION, DELETE, DESCRIBE, GROUP, 
 use crate::group_command::{Action, action_and_groups, run, run_selected};
 use crate::group_options::{
     ACTION_OPTIONS, ALL_GROUPS, ANY_TYPE_ACTIONS, ANY_TYPE_STATE, BY_DURATION, CONSUMER, COPY_OPTIONS, DELETE_OFFSETS,
-    DRY_RUN, EXECUTE, EXPORT_OFFSETS, EXPORT_OPTIONS, FILE, FILTERS, FIRST_POSITIONS, FORCING, FROM, GROUP_SCOPE, GROUP_TYPE,
-    IMPORT_OPTIONS, INPUT_TOPIC_SCOPE, INTERNAL_TOPIC_DELETION, LIST_ALL, MEMBERS, OFFSETS, POSITION_FILE, POSITIONS,
-    PROTOCOL, REGEX_ACTION, RESET_EXPORT, RESET_MODES, RESET_OFFSETS, RESET_SCOPE, SHARE, SHIFT_BY, STATE, STATE_VIEW,
-    STREAMS, TARGET_BOOTSTRAP_SERVER, TARGET_CLUSTER, TO, TO_DATETIME, TO_EARLIEST, TO_LATEST, TO_OFFSET, TOPIC_SCOPE,
-    TOPOLOGY_VIEW, TYPE_VIEW, VERBOSE, VERBOSITY, VIEWS,
+    DRY_RUN, EXECUTE, EXPORT_OFFSETS, EXPORT_OPTIONS, FILE, FILTERS, FIRST_POSITIONS, FORCING, FROM, GROUP_SCOPE,
+    GROUP_TYPE, IMPORT_OPTIONS, INPUT_TOPIC_SCOPE, INTERNAL_TOPIC_DELETION, LIST_ALL, MEMBERS, OFFSETS, POSITION_FILE,
+    POSITIONS, PROTOCOL, REGEX_ACTION, RESET_EXPORT, RESET_MODES, RESET_OFFSETS, RESET_SCOPE, SHARE, SHIFT_BY, STATE,
+    STATE_VIEW, STREAMS, TARGET_BOOTSTRAP_SERVER, TARGET_CLUSTER, TO, TO_DATETIME, TO_EARLIEST, TO_LATEST, TO_OFFSET,
+    TOPIC_SCOPE, TOPOLOGY_VIEW, TYPE_VIEW, VERBOSE, VERBOSITY, VIEWS,
 };
 use crate::operands::single_operand;
 use crate::spec::{CommandSpec, Handler, OptionSpec, Section, page, script, tool};
@@ -124,6 +124,9 @@ const SUBCOMMANDS: &[CommandSpec] = &[
     RESET,
     holds::spec::PAUSE,
     holds::spec::RESUME,
+    holds::spec::SKIP,
+    holds::spec::DRAIN,
+    holds::spec::UNDRAIN,
     holds::spec::REMOVE_MEMBER,
     page("delete", "Delete stopped groups and their offsets")
         .takes("<GROUP>...", &[])
@@ -143,7 +146,11 @@ const RESET: CommandSpec = CommandSpec {
 A running group is paused meanwhile, which needs a Streamkeeper broker. A share group must have no members.
 
 A Kafka Streams application keeps its state. To clear that too, use `groups reset-application`.",
-    sections: &[("Options", &[RESET_SCOPE, RESET_MODES, FORCING]), ("New offset (choose one)", TARGET_OPTIONS), CONNECTION],
+    sections: &[
+        ("Options", &[RESET_SCOPE, RESET_MODES, FORCING]),
+        ("New offset (choose one)", TARGET_OPTIONS),
+        CONNECTION,
+    ],
     rules: group_rules::RESET_RULES,
     examples: &[
         ("Preview reading a topic again", "billing --topic orders --to-earliest --dry-run"),

@@ -17,10 +17,10 @@ const GROUP: &str = "billing";
 const TOPIC: &str = "orders";
 const ROUND_TRIP: Duration = Duration::from_secs(1);
 
-type Program = fn() -> Command;
+pub type Program = fn() -> Command;
 
 /// Each library's name, its group protocols, and its member program.
-const CLIENTS: [(&str, &[&str], Program); 9] = [
+pub const CLIENTS: [(&str, &[&str], Program); 9] = [
     ("java", &["classic", "consumer"], || java("4.4.0", "streamkeeper.Member")),
     ("kafka-streams", &["streams"], || java("4.4.0", "streamkeeper.StreamsMember")),
     ("librdkafka", &["classic", "consumer"], || python("member_librdkafka.py")),

@@ -22,6 +22,7 @@ mod gateway;
 mod groups;
 mod handover;
 mod history;
+mod holds;
 mod life;
 mod members;
 mod migration;

@@ -15,6 +15,7 @@
 //!
 //! - `DEFAULT_TIMEOUTS`: it keeps the timeouts and intervals of its library.
 //! - `AUTO_COMMIT`: it leaves the commits to its library, and does not report them.
+//! - `COOPERATIVE`: a classic Java member uses the `cooperative-sticky` assignor.
 
 #![allow(clippy::indexing_slicing, reason = "a panic is a failed test")]
 #![allow(clippy::disallowed_methods, reason = "the members are separate processes that run in real time")]
@@ -27,7 +28,8 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use streamkeeper::client::Client;
-use streamkeeper::protocol::batch::{BatchBuilder, NewRecord};
+use streamkeeper::client::admin::{Admin, AdminOptions, DescribeGroupsOptions};
+use streamkeeper::protocol::batch::{BatchBuilder, Compression, NewRecord};
 use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use streamkeeper::protocol::messages::{ListGroupsRequest, ProduceRequest};
@@ -49,6 +51,19 @@ struct PartitionProgress {
     written: i64,
     read: i64,
     committed: i64,
+    /// The offset at which reading is to start again.
+    rewind: Option<i64>,
+    /// The offsets that must not be read.
+    skipped: BTreeSet<i64>,
+    /// The member that has read last.
+    reader: Option<String>,
+}
+
+impl PartitionProgress {
+    /// The first offset from `offset` on that is not skipped.
+    fn unskipped(&self, offset: i64) -> i64 {
+        (offset..i64::MAX).find(|offset| !self.skipped.contains(offset)).expect("few offsets are skipped")
+    }
 }
 
 /// A group and the topics that its members read.
@@ -125,7 +140,7 @@ impl GroupHarness {
 
     /// Produces `count` records to every partition of every topic.
     pub fn write(&mut self, count: i64) {
-        let mut batch = BatchBuilder::new();
+        let mut batch = BatchBuilder::new().compression(if count > 1 { Compression::Gzip } else { Compression::None });
         // Use the current time, or the next retention check would delete the records, possibly before they are read.
         let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is after 1970").as_millis();
         let timestamp = TimestampMs(now.try_into().expect("the timestamp fits in i64"));
@@ -250,7 +265,62 @@ impl GroupHarness {
 
     /// Whether all produced records have been read.
     pub fn has_read_all(&self) -> bool {
-        self.partitions.values().all(|partition| partition.read == partition.written)
+        self.partitions.keys().all(|partition| self.has_read(partition))
+    }
+
+    pub fn has_read(&self, partition: &str) -> bool {
+        self.next_to_read(partition) == self.written(partition)
+    }
+
+    pub fn next_to_read(&self, partition: &str) -> i64 {
+        self.partitions[partition].unskipped(self.partitions[partition].read)
+    }
+
+    pub fn written(&self, partition: &str) -> i64 {
+        self.partitions[partition].written
+    }
+
+    /// Waits until the partition has been read beyond `offset`, and lets a member go back to exactly that offset once.
+    pub fn expect_rewind(&mut self, partition: &str, offset: i64) {
+        self.wait("there is something to read again", |group| group.next_to_read(partition) > offset + 10);
+        self.partitions.get_mut(partition).expect("the partition is tracked").rewind = Some(offset);
+    }
+
+    pub fn has_rewound(&self) -> bool {
+        self.partitions.values().all(|partition| partition.rewind.is_none())
+    }
+
+    pub fn expect_skip(&mut self, partition: &str, offset: i64) {
+        self.partitions.get_mut(partition).expect("the partition is tracked").skipped.insert(offset);
+    }
+
+    /// Waits until every partition has been read again, and its last readers are this many members.
+    pub fn wait_for_readers(&mut self, count: usize) {
+        self.partitions.values_mut().for_each(|partition| partition.reader = None);
+        self.wait(&format!("{count} members read all partitions"), |group| {
+            let readers: BTreeSet<_> = group.partitions.values().map(|partition| &partition.reader).collect();
+            !readers.contains(&None) && readers.len() == count
+        });
+    }
+
+    /// Runs a command that must succeed, and goes on producing meanwhile.
+    pub fn run(&mut self, command: &mut Command) {
+        let started = Instant::now();
+        let mut process = command.spawn().expect("the command starts");
+        while process.try_wait().expect("the process status is available").is_none() {
+            self.poll();
+        }
+        assert!(process.wait().expect("the command has ended").success(), "{command:?}");
+        eprintln!("{command:?} took {:?}", started.elapsed());
+    }
+
+    pub fn member_ids(&self) -> Vec<String> {
+        self.runtime.block_on(async {
+            let mut admin = Admin::connect(&[&self.bootstrap], AdminOptions::default()).await.expect("a connection");
+            let described = admin.describe_groups_in_detail(&[&self.group], &DescribeGroupsOptions::default()).await;
+            let groups = described.expect("a response").into_values().flatten();
+            groups.flat_map(|group| group.members).map(|member| member.member_id).collect()
+        })
     }
 
     fn process_line(&mut self, line: &str) {
@@ -264,11 +334,18 @@ impl GroupHarness {
                 let offset: i64 = offset.parse().expect(line);
                 let count: i64 = count.parse().expect(line);
                 let progress = self.partitions.get_mut(partition).expect(line);
+                if progress.rewind.take_if(|rewind| *rewind == offset).is_some() {
+                    progress.committed = offset;
+                    self.uncommitted.values_mut().for_each(|reads| reads.retain(|(read, _)| read != partition));
+                }
                 assert!(offset >= progress.committed, "read again after it was committed: {line}, {progress:?}");
-                assert!(offset <= progress.read, "records were skipped: {line}, {progress:?}");
-                self.duplicates += progress.read - offset;
-                progress.read = offset + count;
-                self.uncommitted.entry(name.to_owned()).or_default().push((partition.to_owned(), offset + count));
+                assert!(offset <= progress.unskipped(progress.read), "records were skipped: {line}, {progress:?}");
+                self.duplicates += (progress.read - offset).max(0);
+                progress.read = (0..count).fold(offset, |next, _| progress.unskipped(next) + 1);
+                let is_kept = !progress.skipped.contains(&offset) && progress.read <= progress.written;
+                assert!(is_kept, "a skipped record was read: {line}, {progress:?}");
+                progress.reader = Some(name.to_owned());
+                self.uncommitted.entry(name.to_owned()).or_default().push((partition.to_owned(), progress.read));
             }
             [name, "committed"] => {
                 for (partition, offset) in self.uncommitted.remove(name).unwrap_or_default() {

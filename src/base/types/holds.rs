@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
 
-use super::{MetadataImage, TimestampMs, duration, topic_names};
+use super::{MetadataImage, TimestampMs, TopicId, TopicPartition, duration, topic_names};
 
 pub const HOLDS_CONFIG: &str = "holds";
 
@@ -27,6 +27,19 @@ pub struct Hold {
 pub enum Action {
     /// No member reads these partitions.
     Pause(Selection),
+    /// The members with this name hand over their work, and get no more.
+    Drain(String),
+    /// The group's fetches omit this record.
+    Skip(SkippedRecord),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SkippedRecord {
+    pub topic: String,
+    /// The broker sets it, so that a later topic with the same name loses no record.
+    pub topic_id: TopicId,
+    pub partition: i32,
+    pub offset: i64,
 }
 
 /// Partitions by topic. An empty map selects all topics, and an empty set all partitions of its topic.
@@ -38,29 +51,45 @@ pub struct Selection(pub BTreeMap<String, BTreeSet<i32>>);
 pub struct Holds(pub Vec<Hold>);
 
 impl Holds {
+    /// The group's holds, including expired ones.
+    pub fn stored(image: &MetadataImage, group: &str) -> Self {
+        // The text was validated when it was set.
+        image.group_config(group, HOLDS_CONFIG).and_then(|text| text.parse().ok()).unwrap_or_default()
+    }
+
     /// The holds that are in force at the wall-clock time `now`.
     pub fn of(image: &MetadataImage, group: &str, now: TimestampMs) -> Self {
-        let Some(text) = image.group_config(group, HOLDS_CONFIG) else { return Self::default() };
-        // The text was validated when it was set.
-        let mut holds = text.parse::<Self>().unwrap_or_default();
+        let mut holds = Self::stored(image, group);
         holds.0.retain(|hold| hold.is_in_force(now));
         holds
     }
 
+    /// Those of them that change what members are assigned.
+    pub fn on_assignment(image: &MetadataImage, group: &str, now: TimestampMs) -> Self {
+        let mut holds = Self::stored(image, group);
+        holds.0.retain(|hold| hold.is_in_force(now) && !matches!(hold.action, Action::Skip(_)));
+        holds
+    }
+
     /// Completes the new holds, and drops the expired ones. A hold replaces an earlier one with its action and reason.
-    #[must_use]
-    pub fn stamped(self, now: TimestampMs, author: &str) -> Self {
+    ///
+    /// # Errors
+    /// A message if a record in an unknown topic is to be skipped.
+    pub fn stamped(self, image: &MetadataImage, now: TimestampMs, author: &str) -> Result<Self, String> {
         let mut stamped: Vec<Hold> = Vec::new();
         for mut hold in self.0 {
             if hold.since.is_none() {
                 hold.since = Some(now);
                 author.clone_into(&mut hold.author);
             }
+            if let Action::Skip(SkippedRecord { topic, topic_id: id @ TopicId::ZERO, .. }) = &mut hold.action {
+                *id = image.topic(topic).ok_or_else(|| format!("The topic '{topic}' does not exist."))?.id;
+            }
             hold.until = hold.duration_ms.take().map(|ms| now.plus_ms(ms)).or(hold.until);
             stamped.retain(|earlier| (&earlier.action, &earlier.reason) != (&hold.action, &hold.reason));
             stamped.extend(Some(hold).filter(|hold| hold.is_in_force(now)));
         }
-        Self(stamped)
+        Ok(Self(stamped))
     }
 
     pub fn is_empty(&self) -> bool {
@@ -72,7 +101,43 @@ impl Holds {
     }
 
     pub fn pauses(&self, topic: &str, partition: i32) -> bool {
-        self.actions().any(|Action::Pause(selection)| selection.contains(topic, partition))
+        self.actions().any(|action| matches!(action, Action::Pause(selection) if selection.contains(topic, partition)))
+    }
+
+    pub fn drained_names(&self) -> impl Iterator<Item = &str> {
+        self.actions().filter_map(|action| if let Action::Drain(name) = action { Some(name.as_str()) } else { None })
+    }
+
+    pub fn drains(&self, member: MemberNames<'_>) -> bool {
+        self.drained_names().any(|name| member.contains(name))
+    }
+
+    pub fn skips(&self) -> impl Iterator<Item = &SkippedRecord> {
+        self.actions().filter_map(|action| if let Action::Skip(record) = action { Some(record) } else { None })
+    }
+}
+
+/// The names by which an operator can refer to a member.
+#[derive(Clone, Copy, Debug)]
+pub struct MemberNames<'a> {
+    pub member_id: &'a str,
+    pub instance_id: Option<&'a str>,
+    pub process_id: Option<&'a str>,
+    pub client_id: &'a str,
+    /// The address in Kafka's format: `/127.0.0.1`.
+    pub host: &'a str,
+}
+
+impl MemberNames<'_> {
+    pub fn contains(self, name: &str) -> bool {
+        [self.member_id, self.client_id, self.host, self.host.trim_start_matches('/')].contains(&name)
+            || [self.instance_id, self.process_id].contains(&Some(name))
+    }
+}
+
+impl SkippedRecord {
+    pub fn is_in(&self, partition: TopicPartition) -> bool {
+        (self.topic_id, self.partition) == (partition.topic_id, partition.partition)
     }
 }
 
@@ -117,7 +182,8 @@ impl FromStr for Holds {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let elements = text.split(',').map(str::trim).filter(|element| !element.is_empty());
-        let parse = |element: &str| parse_hold(element).map_err(|reason| format!("Invalid hold '{element}': {reason}."));
+        let parse =
+            |element: &str| parse_hold(element).map_err(|reason| format!("Invalid hold '{element}': {reason}."));
         elements.map(parse).collect::<Result<_, _>>().map(Self)
     }
 }
@@ -145,8 +211,19 @@ fn parse_action(text: &str) -> Result<Action, String> {
     let (verb, operands) = text.split_once(' ').unwrap_or((text, ""));
     match verb {
         "pause" => parse_selection(operands).map(Action::Pause),
-        _ => Err("it must start with 'pause'".to_owned()),
+        "drain" if !operands.is_empty() => Ok(Action::Drain(operands.to_owned())),
+        "skip" => parse_record(operands).map(Action::Skip),
+        _ => Err("expected 'pause', 'drain NAME' or 'skip TOPIC:PARTITION:OFFSET'".to_owned()),
     }
+}
+
+fn parse_record(text: &str) -> Result<SkippedRecord, String> {
+    let (position, id) = text.split_once(' ').map_or((text, Some(TopicId::ZERO)), |(at, id)| (at, TopicId::parse(id)));
+    let (&[topic, partition, offset], Some(topic_id)) = (&position.split(':').collect::<Vec<_>>()[..], id) else {
+        return Err("expected 'skip TOPIC:PARTITION:OFFSET'".to_owned());
+    };
+    let (partition, offset) = (parse_number(partition)?, parse_number(offset)?);
+    Ok(SkippedRecord { topic: topic.to_owned(), topic_id, partition, offset })
 }
 
 fn parse_selection(text: &str) -> Result<Selection, String> {
@@ -176,8 +253,15 @@ impl fmt::Display for Holds {
 impl fmt::Display for Hold {
     /// The separators in an author or a reason are replaced.
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Action::Pause(selection) = &self.action;
-        out.write_str(format!("pause {}", selection.words("+").join(" ")).trim_end())?;
+        match &self.action {
+            Action::Pause(selection) => {
+                out.write_str(format!("pause {}", selection.words("+").join(" ")).trim_end())?
+            }
+            Action::Drain(name) => write!(out, "drain {name}")?,
+            Action::Skip(SkippedRecord { topic, topic_id, partition, offset }) => {
+                write!(out, "skip {topic}:{partition}:{offset} {topic_id}")?;
+            }
+        }
         let attributes = [
             ("for", self.duration_ms.map(|ms| format!("PT{}.{:03}S", ms / 1000, ms % 1000))),
             ("since", self.since.map(|at| at.0.to_string())),
@@ -199,7 +283,11 @@ mod tests {
     use super::*;
 
     fn stamped(text: &str, now: i64) -> String {
-        text.parse::<Holds>().unwrap().stamped(TimestampMs(now), "CN=a,OU=b").to_string()
+        text.parse::<Holds>()
+            .unwrap()
+            .stamped(&MetadataImage::default(), TimestampMs(now), "CN=a,OU=b")
+            .unwrap()
+            .to_string()
     }
 
     #[test]
@@ -220,14 +308,45 @@ mod tests {
     fn whole_topic_includes_its_listed_partitions() {
         for text in ["pause a a:1 b:1", "pause a:1 a,pause b:1"] {
             let holds: Holds = text.parse().unwrap();
-            assert_eq!([("a", 0), ("b", 1), ("b", 0), ("c", 0)].map(|(t, p)| holds.pauses(t, p)), [true, true, false, false]);
+            assert_eq!(
+                [("a", 0), ("b", 1), ("b", 0), ("c", 0)].map(|(t, p)| holds.pauses(t, p)),
+                [true, true, false, false]
+            );
         }
         assert!("pause".parse::<Holds>().unwrap().pauses("c", 7));
     }
 
     #[test]
+    fn skip_is_bound_to_the_id_of_its_topic() {
+        let mut image = MetadataImage::default();
+        let stamp = |image: &MetadataImage| "skip a:1:7".parse::<Holds>().unwrap().stamped(image, TimestampMs(5), "x");
+        assert_eq!(stamp(&image).unwrap_err(), "The topic 'a' does not exist.");
+        let id = TopicId::from_bytes([0xff; 16]);
+        image.insert_topic(super::super::TopicImage {
+            id,
+            name: "a".into(),
+            partition_count: 2,
+            configs: [].into_iter().collect::<BTreeMap<_, _>>().into(),
+        });
+        let holds = stamp(&image).unwrap();
+        assert_eq!(holds.to_string(), "skip a:1:7 _____________________w;since=5;by=x");
+        assert_eq!(holds.to_string().parse(), Ok(holds));
+    }
+
+    #[test]
     fn malformed_hold_is_named() {
-        for text in ["stop", "pause a:", "pause a:-1", "pause a:0,1", "pause a/b", "pause;for=PT0S", "pause;fro=PT1S"] {
+        for text in [
+            "stop",
+            "pause a:",
+            "pause a:-1",
+            "pause a:0,1",
+            "pause a/b",
+            "pause;for=PT0S",
+            "pause;fro=PT1S",
+            "drain",
+            "skip a:1",
+            "skip a:1:2 x",
+        ] {
             assert!(text.parse::<Holds>().unwrap_err().starts_with("Invalid hold '"), "{text}");
         }
     }

@@ -4,7 +4,7 @@
 //! State machines decide on the latest image. Readers outside the sequencer see an image only once its `lsn` is
 //! durable.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::{ClusterId, GroupId, Lsn, PersistentMap, TopicId, TopicName, TopicPartition};
@@ -38,6 +38,8 @@ pub struct MetadataImage {
     pub topics_by_id: PersistentMap<TopicId, Arc<TopicImage>>,
     /// Group config overrides (resource type `GROUP`).
     pub group_configs: PersistentMap<GroupId, Arc<BTreeMap<String, String>>>,
+    /// The groups whose holds skip a record.
+    pub skipping_groups: Arc<BTreeSet<GroupId>>,
     /// The effective dynamic broker configs (resource type `BROKER`). Per-node values override cluster-wide ones.
     pub broker_configs: Arc<BTreeMap<String, String>>,
     /// The dynamic broker configs set for this node.

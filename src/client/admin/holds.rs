@@ -60,7 +60,7 @@ impl Admin {
         let mut readers: Vec<String> = readers.map(|member| member.member_id.clone()).collect();
 
         // A cooperative member lets go only after it has got its new assignment, and then joins again.
-        if readers.is_empty() && group.assignor == COOPERATIVE_ASSIGNOR {
+        if group.assignor == COOPERATIVE_ASSIGNOR {
             let id = group.group.group_id.as_str();
             let request = message!(DescribeGroupsRequest { groups: vec![id.into()] });
             let route = &mut CoordinatorRoute::to_group(id);
@@ -87,7 +87,8 @@ impl Admin {
         let route = &mut CoordinatorRoute::to_group(group_id);
         let response = self.send_to_coordinator(route, (&request, SINGLE_GROUP_VERSION), |it| it.error_code).await?;
         Ok(response.topics.iter().find_map(|topic| {
-            let mut pending = topic.partitions.iter().filter(|it| it.error_code == ErrorCode::UnstableOffsetCommit.code());
+            let mut pending =
+                topic.partitions.iter().filter(|it| it.error_code == ErrorCode::UnstableOffsetCommit.code());
             let found = pending.find(|it| selection.contains(&topic.name, it.partition_index))?;
             Some(TopicPartition::new(&*topic.name, found.partition_index))
         }))

@@ -1,10 +1,11 @@
-//! Background maintenance: runs the tasks for retention, log compaction, dead-letter topics, `__consumer_offsets`, failed
-//! deletions and unused read buffers. Also schedules the passes of retention and compaction.
+//! Background maintenance: runs the tasks for retention, log compaction, dead-letter topics, `__consumer_offsets`, skipped
+//! records, failed deletions and unused read buffers. Also schedules the passes of retention and compaction.
 
 pub(super) mod compaction;
 pub(super) mod dead_letters;
 pub(super) mod offsets_topic;
 pub(super) mod retention;
+mod skips;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -112,6 +113,7 @@ pub(super) async fn run(
             run_compaction(&handle, schedules.compaction, cleaner, &space),
             dead_letters::run(&handle),
             offsets_topic::run(&handle, offsets_topic_readers),
+            skips::run(&handle),
             retry_busy_deletes(&handle),
             free_unused_read_buffers(&handle)
         )

@@ -43,7 +43,7 @@ impl TaskInput {
     pub fn compute(self, name: &str, assignors: &Assignors) -> Result<Computed, String> {
         match self {
             Self::Consumer(input) => Ok(Computed::Consumer(input.assign(name))),
-            Self::Streams(input) => assignors.plan(name, &input.into_spec()).map(Computed::Streams),
+            Self::Streams(input) => input.plan(|spec| assignors.plan(name, spec)).map(Computed::Streams),
         }
     }
 }

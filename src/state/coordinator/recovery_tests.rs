@@ -1,6 +1,8 @@
 //! Tests how soon consumer, share and streams groups react with default settings, and the guards against removing a
 //! member that is alive.
 
+mod holds;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use streamkeeper_base::config::GroupConfig;

@@ -15,8 +15,8 @@ use streamkeeper_base::types::{
 
 use super::members::config::group_config;
 use super::members::findings::{Findings, NameSample};
-use super::offsets::fence::Members;
 use super::members::membership::{Assignee, Membership, Summary};
+use super::offsets::fence::Members;
 use super::streams::stats::Health;
 use super::{Coordinator, Group, GroupKind, GroupLabel, GroupType, Soft, classic, consumer, share, streams};
 use crate::Env;
@@ -132,8 +132,9 @@ impl GroupStats {
         };
         let holds = Holds::of(&env.image, id, env.wall());
         let members = Members { id, group, image: &env.image };
-        let obeys_holds = holds.is_empty() || members.claims(&soft.classic, &mut |_, _, _| false).is_some();
-        if !holds.is_empty() {
+        let changes_assignment = holds.skips().count() < holds.0.len();
+        let obeys_holds = !changes_assignment || members.claims(&soft.classic, &mut |_, _, _| false).is_some();
+        if changes_assignment {
             findings.idle_members = NameSample::default();
         }
         let health =

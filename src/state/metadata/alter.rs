@@ -130,7 +130,12 @@ impl ClusterMetadata {
         Ok(Some(Record::Topic { topic_id: topic.id, value: Some(value) }))
     }
 
-    fn alter_group(&self, resource: &AlterConfigsResource, env: &Env, author: &str) -> Result<Option<Record>, MetadataError> {
+    fn alter_group(
+        &self,
+        resource: &AlterConfigsResource,
+        env: &Env,
+        author: &str,
+    ) -> Result<Option<Record>, MetadataError> {
         let name = &*resource.resource_name;
         if name.is_empty() {
             return Err(MetadataError::invalid_request("Default group resources are not allowed."));
@@ -152,8 +157,8 @@ impl ClusterMetadata {
 
         let invalid = MetadataError::invalid_config;
         if let Some(text) = altered.remove(HOLDS_CONFIG) {
-            let holds = text.parse::<Holds>().map_err(invalid)?.stamped(env.wall(), author);
-            let text = holds.to_string();
+            let holds = text.parse::<Holds>().and_then(|holds| holds.stamped(&self.image, env.wall(), author));
+            let text = holds.map_err(invalid)?.to_string();
             if text.len() > STRING_BYTES_MAX {
                 let message = format!("The holds of a group may take at most {STRING_BYTES_MAX} bytes.");
                 return Err(MetadataError::new(ErrorCode::PolicyViolation, message));

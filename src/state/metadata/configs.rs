@@ -24,7 +24,7 @@ pub mod resource {
 pub(super) const SET: i8 = 0;
 pub(super) const DELETE: i8 = 1;
 pub(super) const APPEND: i8 = 2;
-pub(super) const SUBTRACT: i8 = 3;
+pub const SUBTRACT: i8 = 3;
 
 pub(super) fn unknown_resource_type(resource_type: i8) -> MetadataError {
     MetadataError::invalid_request(format!("Unknown resource type {resource_type}"))

@@ -27,7 +27,7 @@ mod replay;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub use configs::resource as config_resource;
+pub use configs::{SUBTRACT, resource as config_resource};
 pub use create::check_assigned_brokers;
 pub use describe::{describe_configs, list_config_resources, source as config_source};
 pub use error::MetadataError;

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use streamkeeper_base::types::holds::Holds;
 use streamkeeper_base::types::{Lsn, TopicId, TopicImage, TopicName};
 
 use super::configs::merged_broker_configs;
@@ -29,6 +30,11 @@ impl ClusterMetadata {
                     image.group_configs.insert(group.clone(), Arc::new(value.configs.clone()));
                 } else {
                     image.group_configs.remove(group);
+                }
+                if Holds::stored(image, group).skips().next().is_some() {
+                    Arc::make_mut(&mut image.skipping_groups).insert(group.clone());
+                } else if image.skipping_groups.contains(group) {
+                    Arc::make_mut(&mut image.skipping_groups).remove(group);
                 }
                 self.memory_bytes += self.group_config_bytes(group);
             }

@@ -1,13 +1,13 @@
-//! `streamkeeper groups pause`, `resume` and `remove-member`.
+//! `streamkeeper groups pause`, `resume`, `drain`, `undrain` and `remove-member`.
 
 use std::collections::BTreeSet;
 
 use streamkeeper_base::types::holds::{Action, Hold, Holds};
 use streamkeeper_base::types::printable::pluralize;
-use streamkeeper_client::admin::{GroupDetails, MemberDetails};
+use streamkeeper_client::admin::GroupDetails;
 
 use super::spec::{FOR, MEMBER, REASON};
-use super::{check_obeys, selection_of};
+use super::{Release, check_obeys, drained_members, has_name, process_of, selection_of};
 use crate::command::{Invocation, Session, to_stderr};
 use crate::common_options::{GROUP, TOPIC};
 use crate::group_lookup::not_found;
@@ -40,7 +40,7 @@ pub(super) async fn pause(session: &mut Session, group: GroupDetails) -> Result<
 
     let partitions = selection.describe();
     session.output.record_change(format_args!("The pause of {partitions} stays until `groups resume`."));
-    session.await_release(group_id, &selection).await?;
+    session.await_release(group_id, Release::Partitions(&selection)).await?;
     session.output.note(format_args!("Group {group_id} has stopped reading {partitions}."));
     Ok(())
 }
@@ -53,11 +53,51 @@ pub(super) async fn resume(session: &mut Session, group: GroupDetails) -> Result
     Ok(())
 }
 
+pub(super) async fn drain(session: &mut Session, group: GroupDetails) -> Result<(), ToolError> {
+    let group_id = &group.group.group_id;
+    let name = &session.options.value(MEMBER).expect("the rules require the member").to_owned();
+    check_obeys(&group)?;
+    check_has_member(&group, name)?;
+    if name.contains([',', ';']) || name.trim() != name || name.is_empty() {
+        return Err(ToolError::failed(format!("a hold cannot store the name '{name}'; use an instance id or a host")));
+    }
+    let holds = session.admin.holds(group_id).await?;
+    let drained = holds.drained_names().chain([name.as_str()]).flat_map(|name| drained_members(&group, name));
+    if drained.map(|member| &member.member_id).collect::<BTreeSet<_>>().len() == group.members.len() {
+        let text =
+            format!("no member of group '{group_id}' would be left to take over; start one, or use `groups pause`");
+        return Err(ToolError::failed(text));
+    }
+    let hold = hold_of(session, Action::Drain(name.clone()))?;
+    session.add_hold(group_id, hold).await?;
+
+    session.output.record_change(format_args!("The drain of {name} stays until `groups undrain`."));
+    let release = if group.topology.is_some() { Release::WarmHandover(name) } else { Release::Members(name) };
+    session.await_release(group_id, release).await?;
+    session.output.note(format_args!("{name} has no work left, and can be stopped."));
+    Ok(())
+}
+
+pub(super) async fn undrain(session: &mut Session, group: GroupDetails) -> Result<(), ToolError> {
+    let group_id = &group.group.group_id;
+    let name = session.options.value(MEMBER).map(str::to_owned);
+    let is_selected =
+        |hold: &Hold| matches!(&hold.action, Action::Drain(it) if name.as_ref().is_none_or(|name| name == it));
+    let ended = session.end_holds(group_id, is_selected).await?;
+    if let Some(name) = name.filter(|_| ended.is_empty()) {
+        let text = format!("group '{group_id}' has no drain of '{name}'; without NAME, all its drains end");
+        return Err(ToolError::failed(text));
+    }
+    session.output.note(format_args!("Ended {}.", pluralize(ended.0.len(), "drain")));
+    Ok(())
+}
+
 pub(super) async fn remove_member(session: &mut Session, mut group: GroupDetails) -> Result<(), ToolError> {
     let name = session.options.value(MEMBER).expect("the rules require the member").to_owned();
-    group.members = named_members(&group, &name)?;
-    let process_of = |member: &MemberDetails| member.streams.as_ref().map_or(&member.member_id, |it| &it.process_id).clone();
-    if group.members.iter().map(process_of).collect::<BTreeSet<_>>().len() > 1 {
+    check_has_member(&group, &name)?;
+    group.members.retain(|member| has_name(member, &name));
+    let processes = group.members.iter().map(|member| process_of(member).unwrap_or(&member.member_id));
+    if processes.collect::<BTreeSet<_>>().len() > 1 {
         let count = group.members.len();
         return Err(ToolError::failed(format!("'{name}' names {count} members; give the member id of one")));
     }
@@ -67,7 +107,7 @@ pub(super) async fn remove_member(session: &mut Session, mut group: GroupDetails
 }
 
 /// The hold with the duration and the reason of the options.
-fn hold_of(session: &Session, action: Action) -> Result<Hold, ToolError> {
+pub(super) fn hold_of(session: &Session, action: Action) -> Result<Hold, ToolError> {
     let duration_ms = session.options.value(FOR).map(parse_duration).transpose().map_err(ToolError::Usage)?;
     if duration_ms.is_some_and(|ms| ms <= 0) {
         return Err(ToolError::Usage("--for must be positive".to_owned()));
@@ -75,18 +115,12 @@ fn hold_of(session: &Session, action: Action) -> Result<Hold, ToolError> {
     Ok(Hold { duration_ms, ..Hold::new(action, session.options.value(REASON).unwrap_or_default()) })
 }
 
-/// The members with this name, of which there must be at least one.
-fn named_members(group: &GroupDetails, name: &str) -> Result<Vec<MemberDetails>, ToolError> {
-    let has_name = |member: &&MemberDetails| {
-        let process_id = member.streams.as_ref().map(|streams| streams.process_id.as_str());
-        let names = [member.member_id.as_str(), &member.client_id, member.host.trim_start_matches('/')];
-        names.contains(&name) || [member.instance_id.as_deref(), process_id].contains(&Some(name))
-    };
-    let members: Vec<_> = group.members.iter().filter(has_name).cloned().collect();
-    if members.is_empty() {
-        let group_id = &group.group.group_id;
-        let text = format!("group '{group_id}' has no member '{name}'; list them with `groups describe --members`");
-        return Err(ToolError::failed(text));
+fn check_has_member(group: &GroupDetails, name: &str) -> Result<(), ToolError> {
+    if group.members.iter().any(|member| has_name(member, name)) {
+        return Ok(());
     }
-    Ok(members)
+    let group_id = &group.group.group_id;
+    Err(ToolError::failed(format!(
+        "group '{group_id}' has no member '{name}'; list them with `groups describe --members`"
+    )))
 }

@@ -1,15 +1,16 @@
 //! Acts on a running group through its holds (`base/types/holds.rs`).
 
 mod commands;
+mod skip;
 pub(super) mod spec;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use streamkeeper_base::types::ErrorCode;
-use streamkeeper_base::types::holds::{Action, Hold, Holds, Selection};
+use streamkeeper_base::types::holds::{Action, Hold, Holds, MemberNames, Selection};
 use streamkeeper_base::types::printable::shell_quoted;
-use streamkeeper_client::admin::{GroupDetails, GroupState, GroupType, TopicPartition};
+use streamkeeper_client::admin::{GroupDetails, GroupState, GroupType, MemberDetails, TopicPartition};
 use streamkeeper_protocol::consumer::is_standard_assignor;
 
 use super::ToolError;
@@ -44,7 +45,8 @@ fn check_obeys(group: &GroupDetails) -> Result<(), ToolError> {
             format!("its members use the protocol '{protocol}'; for Kafka Connect, use its own pause")
         }
         GroupType::Classic if assignor == "stream" => {
-            "Kafka Streams fails if its classic assignment is changed; stop it, or use group.protocol=streams".to_owned()
+            "Kafka Streams fails if its classic assignment is changed; stop it, or use group.protocol=streams"
+                .to_owned()
         }
         // A group that is rebalancing shows no assignor.
         GroupType::Classic if !assignor.is_empty() && !is_standard_assignor(assignor) => {
@@ -53,6 +55,42 @@ fn check_obeys(group: &GroupDetails) -> Result<(), ToolError> {
         _ => return Ok(()),
     };
     Err(ToolError::failed(format!("group '{}' cannot be changed while it runs: {reason}", group.group.group_id)))
+}
+
+fn has_name(member: &MemberDetails, name: &str) -> bool {
+    let MemberDetails { member_id, client_id, host, .. } = member;
+    MemberNames {
+        member_id,
+        instance_id: member.instance_id.as_deref(),
+        process_id: process_of(member),
+        client_id,
+        host,
+    }
+    .contains(name)
+}
+
+fn process_of(member: &MemberDetails) -> Option<&str> {
+    member.streams.as_ref().map(|streams| streams.process_id.as_str())
+}
+
+/// The members with this name, and all threads of their Kafka Streams instances.
+fn drained_members<'a>(group: &'a GroupDetails, name: &str) -> Vec<&'a MemberDetails> {
+    let named = group.members.iter().filter(|member| has_name(member, name));
+    let processes: BTreeSet<&str> = named.filter_map(process_of).collect();
+    let is_drained =
+        |member: &&MemberDetails| has_name(member, name) || process_of(member).is_some_and(|id| processes.contains(id));
+    group.members.iter().filter(is_drained).collect()
+}
+
+/// What a command waits for.
+#[derive(Clone, Copy)]
+enum Release<'a> {
+    /// No member reads these partitions.
+    Partitions(&'a Selection),
+    /// The members with this name read nothing.
+    Members(&'a str),
+    /// The same in a streams group, where it takes as long as the warm-ups do.
+    WarmHandover(&'a str),
 }
 
 /// A change of offsets in a running group.
@@ -105,7 +143,7 @@ impl Session {
             return change(self).await;
         }
         // The reason tells this command's holds from those of another one.
-        let reason = format!("offset reset {:04x}", streamkeeper_base::types::random_seed() % 0x1_0000);
+        let reason = format!("reset or skip {:04x}", streamkeeper_base::types::random_seed() % 0x1_0000);
         let mut paused_count = 0;
         let work = async {
             for RunningReset { group_id, selection } in resets {
@@ -114,7 +152,7 @@ impl Session {
                 self.add_hold(group_id, Hold { duration_ms: Some(RESET_PAUSE_MS), ..hold }).await?;
             }
             for RunningReset { group_id, selection } in resets {
-                self.await_release(group_id, selection).await?;
+                self.await_release(group_id, Release::Partitions(selection)).await?;
             }
             change(self).await
         };
@@ -128,12 +166,10 @@ impl Session {
 
     async fn add_hold(&mut self, group_id: &str, hold: Hold) -> Result<(), ToolError> {
         self.admin.add_holds(group_id, &Holds(vec![hold])).await.map_err(|error| match error.code() {
-            Some(ErrorCode::InvalidConfig | ErrorCode::InvalidRequest) => {
-                ToolError::failed(format!(
-                    "this cluster has no holds, so it cannot act on group '{group_id}' while that runs; stop its members \
+            Some(ErrorCode::InvalidConfig | ErrorCode::InvalidRequest) => ToolError::failed(format!(
+                "this cluster has no holds, so it cannot act on group '{group_id}' while that runs; stop its members \
                      first (a killed member stays until its session times out)"
-                ))
-            }
+            )),
             _ => error.into(),
         })
     }
@@ -148,11 +184,11 @@ impl Session {
         Ok(holds)
     }
 
-    /// Waits until no member reads the paused partitions, and their offsets are final.
-    async fn await_release(&mut self, group_id: &str, selection: &Selection) -> Result<(), ToolError> {
+    /// Waits until the members have let go, and the offsets are final.
+    async fn await_release(&mut self, group_id: &str, release: Release<'_>) -> Result<(), ToolError> {
         let deadline = self.clock.now().plus_ms(RELEASE_WAIT_MS);
-        while let Some(obstacle) = self.obstacle(group_id, selection).await? {
-            if self.clock.now() >= deadline {
+        while let Some(obstacle) = self.obstacle(group_id, release).await? {
+            if self.clock.now() >= deadline && !matches!(release, Release::WarmHandover(_)) {
                 return Err(ToolError::failed(format!("after {} s, {obstacle}", RELEASE_WAIT_MS / 1000)));
             }
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -160,12 +196,21 @@ impl Session {
         Ok(())
     }
 
-    async fn obstacle(&mut self, group_id: &str, selection: &Selection) -> Result<Option<String>, ToolError> {
+    async fn obstacle(&mut self, group_id: &str, release: Release<'_>) -> Result<Option<String>, ToolError> {
         let Some(group) = self.describe_one(group_id).await? else { return Ok(None) };
         check_obeys(&group)?;
         let word = shell_quoted(group_id);
-        if let Some(member_id) = self.admin.readers(&group, selection).await?.first() {
-            let command = self.options.suggested_command(&format!("groups remove-member {word} {}", shell_quoted(member_id)));
+        let (selection, name) = match release {
+            Release::Partitions(selection) => (selection, None),
+            Release::Members(name) | Release::WarmHandover(name) => (&Selection::default(), Some(name)),
+        };
+        let drained = name.map(|name| drained_members(&group, name));
+        let mut readers = self.admin.readers(&group, selection).await?;
+        readers
+            .retain(|id| drained.as_ref().is_none_or(|drained| drained.iter().any(|member| member.member_id == *id)));
+        if let Some(member_id) = readers.first() {
+            let command =
+                self.options.suggested_command(&format!("groups remove-member {word} {}", shell_quoted(member_id)));
             return Ok(Some(format!("member {member_id} has not let go; if it is stuck, run `{command}`")));
         }
         if !matches!(group.group.state, GroupState::Stable | GroupState::Empty) {
@@ -175,7 +220,8 @@ impl Session {
                 group.group.state
             )));
         }
-        let pending = self.admin.pending_offset(group_id, selection).await?;
-        Ok(pending.map(|partition| format!("an open transaction has the offset of {partition}; see `transactions list`")))
+        let pending = if name.is_none() { self.admin.pending_offset(group_id, selection).await? } else { None };
+        Ok(pending
+            .map(|partition| format!("an open transaction has the offset of {partition}; see `transactions list`")))
     }
 }

@@ -1,13 +1,14 @@
 //! The declarations of the commands that act on a running group.
 
-use super::commands::{pause, remove_member, resume, run};
+use super::commands::{drain, pause, remove_member, resume, run, undrain};
+use super::skip;
+use crate::ToolError;
 use crate::common_options::{CONNECTION, GROUP, TOPIC};
 use crate::group_spec::group_tool;
 use crate::operands::single_operand;
 use crate::options::Options;
 use crate::rules::Rule::{self, Required};
 use crate::spec::{CommandSpec, options};
-use crate::ToolError;
 
 options! {
     GROUP_OPTION {
@@ -18,9 +19,17 @@ options! {
         /// Pause only this topic, optionally with partitions (orders:0,1). May be repeated.
         TOPIC: Repeated("topic[:partitions]");
     }
-    pub(super) HOLD_OPTIONS {
+    pub(super) SKIP_SCOPE {
+        /// The partition of the record, as in orders:2.
+        TOPIC: One("topic:partition");
+        /// The offset of the record.
+        OFFSET = "offset": One("offset");
+    }
+    pub(super) DURATION {
         /// End the hold by itself after this time, such as 30m.
         FOR = "for": IsoDuration;
+    }
+    pub(super) REASON_OPTION {
         /// Say why. `explain` and the web UI show it.
         REASON = "reason": One("text");
     }
@@ -31,13 +40,14 @@ options! {
 }
 
 const NEEDS_GROUP: Rule = Required(&[GROUP], "Missing required GROUP");
-const NEEDS_MEMBER: Rule = Required(&[MEMBER], "Missing required NAME. `groups describe GROUP --members` lists the members");
+const NEEDS_MEMBER: Rule =
+    Required(&[MEMBER], "Missing required NAME. `groups describe GROUP --members` lists the members");
 
 pub(crate) const PAUSE: CommandSpec = CommandSpec {
     about: "Make a group's members stop reading. They stay in the group, and Kafka Streams keeps its state warm.
 
 The command returns once they have let go of the partitions. The pause lasts until `groups resume`.",
-    sections: &[("Options", &[GROUP_OPTION, PAUSE_SCOPE, HOLD_OPTIONS]), CONNECTION],
+    sections: &[("Options", &[GROUP_OPTION, PAUSE_SCOPE, DURATION, REASON_OPTION]), CONNECTION],
     rules: &[NEEDS_GROUP],
     examples: &[
         ("Pause a group", "billing --reason 'database upgrade'"),
@@ -57,6 +67,47 @@ pub(crate) const RESUME: CommandSpec = CommandSpec {
     read_operands: |options| single_operand(options, GROUP),
     operands: "<GROUP>",
     ..group_tool("resume", "Let a paused group read again", |invocation| run(invocation, resume))
+};
+
+pub(crate) const SKIP: CommandSpec = CommandSpec {
+    about: "Make a group process everything but one record, and print that record as JSON.
+
+The topic and all other readers keep it. The skip ends by itself once the group has committed a later offset.",
+    sections: &[("Options", &[GROUP_OPTION, SKIP_SCOPE, REASON_OPTION]), CONNECTION],
+    rules: &[
+        NEEDS_GROUP,
+        Required(&[TOPIC], "Missing required --topic, as in --topic orders:2"),
+        Required(&[OFFSET], "Missing required --offset"),
+    ],
+    examples: &[("Skip a record that crashes its consumer", "billing --topic orders:2 --offset 2633")],
+    read_operands: |options| single_operand(options, GROUP),
+    operands: "<GROUP> --topic <TOPIC:PARTITION> --offset <OFFSET>",
+    main_options: &[TOPIC, OFFSET, REASON],
+    ..group_tool("skip", "Make a group skip one record", |invocation| run(invocation, skip::run))
+};
+
+pub(crate) const DRAIN: CommandSpec = CommandSpec {
+    about: "Make members hand over their work, and get no more. The command returns when they can be stopped.
+
+NAME is a member id, an instance id, a client id, a host or the process id of a Kafka Streams instance. Such an instance \
+            keeps each task until its next owner has restored the state.",
+    sections: &[("Options", &[GROUP_OPTION, MEMBER_OPTION, DURATION, REASON_OPTION]), CONNECTION],
+    rules: &[NEEDS_GROUP, NEEDS_MEMBER],
+    examples: &[("Drain all members on a host", "billing 10.0.0.7 --reason reboot")],
+    read_operands: group_and_member,
+    operands: "<GROUP> <NAME>",
+    main_options: &[FOR, REASON],
+    ..group_tool("drain", "Move the work off a member or a host", |invocation| run(invocation, drain))
+};
+
+pub(crate) const UNDRAIN: CommandSpec = CommandSpec {
+    about: "End the drain of NAME, or all drains of a group.",
+    sections: &[("Options", &[GROUP_OPTION, MEMBER_OPTION]), CONNECTION],
+    rules: &[NEEDS_GROUP],
+    examples: &[("Give a host work again", "billing 10.0.0.7")],
+    read_operands: group_and_member,
+    operands: "<GROUP> [NAME]",
+    ..group_tool("undrain", "Give drained members work again", |invocation| run(invocation, undrain))
 };
 
 pub(crate) const REMOVE_MEMBER: CommandSpec = CommandSpec {

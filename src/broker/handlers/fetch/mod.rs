@@ -10,12 +10,14 @@ mod partition;
 mod read;
 mod session;
 mod session_cache;
+mod skips;
 mod wait;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub(crate) use session_cache::FetchSessionCache;
+pub(crate) use skips::SkippingReaders;
 
 use streamkeeper_base::types::access::Operation;
 use streamkeeper_base::types::topic_names::OFFSETS_TOPIC;
@@ -79,7 +81,11 @@ async fn serve(context: &Context, request: FetchRequest) -> Outcome<FetchRespons
     record_fetch(context, &fetch, &partitions, removed);
 
     loop {
-        let pass = read::pass(context, &partitions, params.limits(context)).await;
+        let mut pass = read::pass(context, &partitions, params.limits(context)).await;
+        let may_skip = pass.bytes > 0 && !context.handle().image().skipping_groups.is_empty();
+        if may_skip && Box::pin(skips::apply(context, &mut partitions, &mut pass.results)).await {
+            continue;
+        }
         if params.is_complete(context, &fetch, &pass) {
             return params.respond(context, &fetch, &partitions, pass);
         }

@@ -1,4 +1,4 @@
-//! A model admin client that creates, grows and deletes topics, deletes records, and alters configs.
+//! A model admin client that creates, grows and deletes topics, deletes records, alters configs and sets holds.
 
 use std::collections::BTreeMap;
 
@@ -43,6 +43,8 @@ enum Step {
 pub(super) struct Admin {
     /// The ids of the streams groups.
     groups: Vec<String>,
+    /// The groups on which the client sets holds, each with whether it may have one.
+    held_groups: BTreeMap<String, bool>,
     /// The topics that do not exist, and when to create each.
     missing: BTreeMap<&'static str, i64>,
     step: Option<Step>,
@@ -57,8 +59,15 @@ pub(super) struct Admin {
 }
 
 impl Admin {
-    pub(super) fn new(groups: Vec<String>, has_members: bool, ctx: &mut SimContext) -> Self {
+    pub(super) fn new(groups: Vec<String>, all_groups: &[&str], ctx: &mut SimContext) -> Self {
+        let has_members = !all_groups.is_empty();
+        let sets_holds = ctx.is_one_in(4);
         Self {
+            held_groups: all_groups
+                .iter()
+                .filter(|_| sets_holds)
+                .map(|group| ((*group).to_owned(), false))
+                .collect_map(),
             missing: TOPICS.iter().map(|(name, _)| (*name, ctx.now)).collect_map(),
             step: None,
             next_at: ctx.now,
@@ -92,6 +101,9 @@ impl Admin {
             self.initial_configs -= 1;
             return Some(self.choose_setting(ctx));
         }
+        if let Some(step) = self.choose_hold(ctx) {
+            return Some(step);
+        }
         if self.is_done() {
             return None;
         }
@@ -116,6 +128,26 @@ impl Admin {
         })
     }
 
+    /// Picks new holds for a group. All holds end once the faults have stopped.
+    fn choose_hold(&mut self, ctx: &mut SimContext) -> Option<Step> {
+        let mut groups = self.held_groups.iter_mut();
+        let (group, is_held) =
+            groups.find(|(_, is_held)| if ctx.faults_stopped { **is_held } else { ctx.is_one_in(2) })?;
+        // A process of a streams group, and the instance of a static member.
+        let drain = format!("drain {group}-p{0},drain i{0}", ctx.rng.below(3));
+        let holds = match if ctx.faults_stopped { 0 } else { ctx.rng.below(7) } {
+            0 | 1 => String::new(),
+            2 => "pause".to_owned(),
+            3 => "pause in:0+1;for=PT2S".to_owned(),
+            4 => "pause in:1+2 in2".to_owned(),
+            5 => format!("{drain},pause in:0"),
+            _ => drain,
+        };
+        *is_held = !holds.is_empty();
+        ctx.coverage.hit("an operator changes a group's holds");
+        Some(Step::AlterConfig(GROUP_RESOURCE, group.clone(), "holds", holds))
+    }
+
     /// Picks a change to a group config that affects assignment or topology changes.
     fn choose_setting(&self, ctx: &mut SimContext) -> Step {
         let (key, values) = match ctx.rng.below(7) {
@@ -134,6 +166,7 @@ impl Admin {
     /// faults stopped.
     fn is_done(&self) -> bool {
         self.missing.is_empty()
+            && !self.held_groups.values().any(|is_held| *is_held)
             && (self.successes_after_faults >= 1 || !self.does_random_operations && !self.changes_sources)
     }
 

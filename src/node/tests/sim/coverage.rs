@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 /// Each of these must be hit by at least one run.
-pub(super) const COVERAGE_POINTS: [&str; 67] = [
+pub(super) const COVERAGE_POINTS: [&str; 68] = [
     "a batch is retried",
     "a checkpoint completes",
     "a crash interrupts a checkpoint",
@@ -36,6 +36,7 @@ pub(super) const COVERAGE_POINTS: [&str; 67] = [
     "a member takes over a task",
     "a member with the classic protocol is in a consumer group",
     "a producer is fenced",
+    "an operator changes a group's holds",
     "a proxy restart removes nobody",
     "a running task moves to a copy that has caught up",
     "a segment sync overtakes another",

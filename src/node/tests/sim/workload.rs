@@ -60,7 +60,7 @@ impl Workload {
         });
         let members = members.collect();
         let streams: Vec<String> = ctx.applications.keys().cloned().collect();
-        let mut others: Vec<Box<dyn Actor>> = vec![Box::new(Admin::new(streams.clone(), !groups.is_empty(), ctx))];
+        let mut others: Vec<Box<dyn Actor>> = vec![Box::new(Admin::new(streams.clone(), groups, ctx))];
         let has_deployments = !streams.is_empty() && ctx.is_one_in(if is_about_members { 4 } else { 2 });
         if has_deployments {
             for group in &streams {

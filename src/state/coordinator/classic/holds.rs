@@ -1,13 +1,17 @@
-//! Applies an operator's holds to a classic group, by editing the leader's assignment.
+//! Applies an operator's holds to a classic group, by editing the leader's list of members and its assignment.
+//!
+//! A drained member's subscription is not emptied instead, because several assignors ignore that.
 
-use streamkeeper_base::types::MetadataImage;
-use streamkeeper_base::types::holds::Holds;
+use std::collections::{BTreeMap, BTreeSet};
+
+use streamkeeper_base::types::holds::{Holds, MemberNames};
+use streamkeeper_base::types::{MemberId, MetadataImage};
 use streamkeeper_protocol::consumer::{
-    COOPERATIVE_ASSIGNOR, assigned_partitions, is_standard_assignor, subscription, without_partitions,
+    COOPERATIVE_ASSIGNOR, assigned_partitions, assignment_for, is_standard_assignor, subscription, without_partitions,
 };
 
 use super::ClassicGroupState::Stable;
-use super::live::LiveGroup;
+use super::live::{LiveGroup, Member};
 use super::update::GroupUpdate;
 use crate::coordinator::consumer::Partitions;
 use crate::coordinator::members::classic_requests::CONSUMER;
@@ -17,7 +21,7 @@ use crate::coordinator::offsets::fence::Filter;
 impl GroupUpdate<'_> {
     /// The holds that the group's assignment must obey.
     pub(super) fn holds(&self) -> Holds {
-        let holds = Holds::of(&self.env.image, self.group_id, self.env.wall());
+        let holds = Holds::on_assignment(&self.env.image, self.group_id, self.env.wall());
         if holds.is_empty() || self.group.obeys_holds() { holds } else { Holds::default() }
     }
 
@@ -30,14 +34,52 @@ impl GroupUpdate<'_> {
     }
 }
 
-/// Removes the paused partitions from an assignment.
-pub(super) fn edited(assignment: &[u8], holds: &Holds) -> Vec<u8> {
-    let is_paused = |topic: &str, partition| holds.pauses(topic, partition);
-    let edited = if holds.is_empty() { None } else { without_partitions(assignment, &is_paused) };
-    edited.unwrap_or_else(|| assignment.to_vec())
-}
-
 impl LiveGroup {
+    pub(super) fn drained_members(&self, holds: &Holds) -> BTreeSet<MemberId> {
+        let members = self.members().values().filter(|_| !holds.is_empty()).map(|member| &member.metadata);
+        let drained = members.filter(|member| {
+            let (member_id, instance_id) = (&member.member_id, member.group_instance_id.as_deref());
+            let (client_id, host) = (&member.client_id, &member.client_host);
+            holds.drains(MemberNames { member_id, instance_id, process_id: None, client_id, host })
+        });
+        drained.map(|member| member.member_id.clone()).collect()
+    }
+
+    /// Whether the leader is not told of this member. It needs at least one member to assign to.
+    pub(super) fn is_hidden(&self, member_id: &str) -> bool {
+        self.drained.contains(member_id) && self.drained.len() < self.members().len()
+    }
+
+    /// Returns what each member gets of the leader's assignment.
+    pub(super) fn edit(&self, holds: &Holds, assigned: impl Fn(&str) -> Vec<u8>) -> BTreeMap<MemberId, Vec<u8>> {
+        // The leader does not know that a drained member has yet to let go of these.
+        let drained = self.drained.iter().filter_map(|member_id| self.members().get(member_id));
+        let owned = drained.flat_map(|member| self.kept_partitions(member).unwrap_or_default());
+        let owned: BTreeSet<_> =
+            owned.flat_map(|(topic, numbers)| numbers.into_iter().map(move |it| (topic.clone(), it))).collect();
+        let is_withheld =
+            |topic: &str, partition| holds.pauses(topic, partition) || owned.contains(&(topic.to_owned(), partition));
+        let edit = |(member_id, member): (&MemberId, &Member)| {
+            let mut assignment = assigned(member_id);
+            if self.drained.contains(member_id) {
+                assignment =
+                    assignment_for(member.subscription(self.protocol.as_deref().unwrap_or_default()), &BTreeMap::new());
+            } else if !holds.is_empty() {
+                assignment = without_partitions(&assignment, &is_withheld).unwrap_or(assignment);
+            }
+            (member_id.clone(), assignment)
+        };
+        self.members().iter().map(edit).collect()
+    }
+
+    /// The partitions that a member has kept during its last join, if that is known.
+    fn kept_partitions(&self, member: &Member) -> Option<BTreeMap<String, Vec<i32>>> {
+        if self.protocol.as_deref() != Some(COOPERATIVE_ASSIGNOR) {
+            return Some(BTreeMap::new());
+        }
+        Some(subscription(member.subscription(COOPERATIVE_ASSIGNOR))?.owned)
+    }
+
     /// Whether the members take their partitions from the assignment alone.
     fn obeys_holds(&self) -> bool {
         self.protocol_type == CONSUMER && self.protocol.as_deref().is_none_or(is_standard_assignor)
@@ -59,12 +101,9 @@ impl LiveGroup {
             if !filter(member_id, &metadata.client_id, &metadata.client_host) {
                 continue;
             }
-            let mut lists = Vec::new();
+            let mut lists = Vec::from_iter(self.kept_partitions(member)?);
             if !metadata.assignment.is_empty() {
                 lists.extend(assigned_partitions(&metadata.assignment)?);
-            }
-            if self.protocol.as_deref() == Some(COOPERATIVE_ASSIGNOR) {
-                lists.extend(subscription(member.subscription(COOPERATIVE_ASSIGNOR))?.owned);
             }
             for (topic, partitions) in lists {
                 if let Some(topic) = image.topic(&topic) {

@@ -168,6 +168,8 @@ pub(crate) struct LiveGroup {
     pub(super) subscription: Subscription,
     /// The holds that the members' assignments obey.
     pub(super) applied_holds: Holds,
+    /// The members that were drained when this generation began.
+    pub(super) drained: BTreeSet<MemberId>,
     /// The replies queued by the current decision. They are kept in the group so that `waiting_callers` still includes
     /// their recipients if the decision fails.
     pub(super) outbox: Vec<(ReplyTo, CheckedResponse)>,

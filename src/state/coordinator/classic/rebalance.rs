@@ -111,6 +111,7 @@ impl GroupUpdate<'_> {
 
     fn begin_generation(&mut self) {
         self.group.protocol = self.group.select_protocol();
+        self.group.drained = self.group.drained_members(&self.holds());
         self.group.update_subscription();
         self.set_state(CompletingRebalance);
         for member_id in self.member_ids() {

@@ -39,7 +39,8 @@ pub(super) fn join_response(group: &LiveGroup, member_id: &str, kind: JoinRespon
     let protocol = group.protocol.as_deref().unwrap_or_default();
     let mut members = Vec::new();
     if includes_members {
-        members.extend(group.members().values().map(|member| listed_member(member, protocol)));
+        let listed = group.members().values().filter(|member| !group.is_hidden(&member.metadata.member_id));
+        members.extend(listed.map(|member| listed_member(member, protocol)));
     }
     let leader = match kind {
         JoinResponseKind::PreviousLeader(leader) => leader,

@@ -4,7 +4,7 @@ use streamkeeper_base::types::{CollectMap, ErrorCode, GroupId, MemberId};
 use streamkeeper_protocol::messages::SyncGroupRequest;
 
 use super::ClassicGroupState::{CompletingRebalance, Dead, Empty, PreparingRebalance, Stable};
-use super::{groups, holds};
+use super::groups;
 use super::live::LiveGroup;
 use super::responses::sync_error;
 use super::update::GroupUpdate;
@@ -79,8 +79,12 @@ impl GroupUpdate<'_> {
         let assignments = request.assignments.iter().map(|entry| (&*entry.member_id, &entry.assignment));
         let by_member = assignments.collect_map();
         let holds = self.holds();
-        let assignment_of =
-            |member_id: &str| by_member.get(member_id).map(|bytes| holds::edited(bytes, &holds)).unwrap_or_default();
+        // The leader has assigned to other members than it would now.
+        if self.group.drained_members(&holds) != self.group.drained {
+            return self.rebalance();
+        }
+        let edited = self.group.edit(&holds, |id| by_member.get(id).map(|bytes| bytes.to_vec()).unwrap_or_default());
+        let assignment_of = |member_id: &str| edited.get(member_id).cloned().unwrap_or_default();
         let mut value = self.group.to_record();
         for member in &mut value.members {
             member.assignment = assignment_of(&member.member_id);

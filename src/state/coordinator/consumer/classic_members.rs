@@ -18,7 +18,7 @@ use streamkeeper_protocol::messages::{
 };
 
 use super::heartbeat::{new_member_id, update_member};
-use super::holds::unpaused;
+use super::holds::{drains_hash, unpaused};
 use super::member::MemberRequest;
 use super::reconcile::MemberState;
 use super::records::{
@@ -300,9 +300,10 @@ fn must_rejoin(group: &ConsumerGroup, soft: &Soft, env: &Env, group_id: &GroupId
 /// Whether a target assignment is due and no KIP-848 member is present to trigger it with a heartbeat. Only a
 /// `JoinGroup` can then trigger it (KAFKA-21431, KAFKA-21458).
 fn assignment_awaits_join(group: &ConsumerGroup, soft: &Soft, env: &Env, group_id: &GroupId) -> bool {
-    let checked_version = soft.consumers.get(group_id).and_then(|soft| soft.topics_version);
-    let hash = || SubscribedTopics { group, resolved_regex: None }.metadata_hash(&env.image, &[], None);
-    let has_same_topics = checked_version == Some(env.image.topics_version)
+    let drains_hash = drains_hash(env, group_id);
+    let checked = soft.consumers.get(group_id).map(|soft| (soft.topics_version, soft.drains_hash));
+    let hash = || SubscribedTopics { group, resolved_regex: None }.metadata_hash(&env.image, &[], None) ^ drains_hash;
+    let has_same_topics = checked == Some((Some(env.image.topics_version), drains_hash))
         || group.metadata.stored().is_some_and(|stored| stored.metadata_hash == hash());
     if group.epoch() <= group.assignment_epoch() && has_same_topics {
         return false;

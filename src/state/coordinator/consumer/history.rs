@@ -22,9 +22,10 @@ pub(in crate::coordinator) fn record_decision(
     if metadata.is_none() && !is_assigned && !causes.iter().any(Cause::is_kept_alone) {
         return;
     }
+    let soft_group = soft.consumers.entry(group_id.clone()).or_default();
     if causes.is_empty() {
-        causes.push(if metadata.is_some() { Cause::TopicsChanged } else { Cause::AssignmentDue });
+        let change = if soft_group.has_new_drains { Cause::HoldsChanged } else { Cause::TopicsChanged };
+        causes.push(if metadata.is_some() { change } else { Cause::AssignmentDue });
     }
-    let entry = HistoryEntry { at: now, epoch, causes, is_assigned };
-    soft.consumers.entry(group_id.clone()).or_default().history.push(entry);
+    soft_group.history.push(HistoryEntry { at: now, epoch, causes, is_assigned });
 }

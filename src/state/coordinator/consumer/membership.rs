@@ -3,6 +3,7 @@
 use streamkeeper_base::config::{GroupConfig, Timing};
 use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
 
+use super::holds::drains_hash;
 use super::reconcile::MemberState;
 use super::records::ConsumerGroupMetadataValue;
 use super::subscription::SubscribedTopics;
@@ -61,7 +62,7 @@ impl EpochGroup for ConsumerGroup {
         }
 
         let topics = SubscribedTopics { group: self, resolved_regex: None };
-        let metadata_hash = topics.metadata_hash(&env.image, &[removal.metadata], None);
+        let metadata_hash = topics.metadata_hash(&env.image, &[removal.metadata], None) ^ drains_hash(env, &group);
         let value = Some(ConsumerGroupMetadataValue { epoch: removal.next_epoch, metadata_hash });
         records.push(Record::ConsumerGroupMetadata { group, value });
         records

@@ -13,6 +13,9 @@ use crate::coordinator::members::offload::Offload;
 pub(crate) struct SoftGroup {
     /// The topics version that the group's metadata hash was last checked against.
     pub(super) topics_version: Option<u64>,
+    /// The same for the drains, and whether they had changed then.
+    pub(super) drains_hash: i64,
+    pub(super) has_new_drains: bool,
     /// What each subscription regex was last resolved against.
     pub(super) regex_versions: BTreeMap<Arc<str>, RegexVersions>,
     pub(super) offload: Offload,

@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use streamkeeper_base::types::holds::Holds;
 use streamkeeper_base::types::{InstanceId, MemberId, MetadataImage, PersistentMap, TopicId, TopicImage, TopicName};
 
 use super::Partitions;
 use super::assignor::{self, Assignment, GroupSpec, MemberSpec};
+use super::holds::is_drained;
 use super::records::ConsumerGroupMemberMetadataValue;
 use super::subscription::SubscribedTopics;
 
@@ -30,6 +32,7 @@ pub(super) struct Candidate<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AssignorInput {
     members: Vec<MemberInput>,
+    drained: Vec<MemberId>,
     topics: PersistentMap<TopicName, Arc<TopicImage>>,
 }
 
@@ -59,15 +62,19 @@ impl AssignorInput {
         candidates: &BTreeMap<&MemberId, Candidate<'_>>,
         topics: SubscribedTopics<'_>,
         image: &MetadataImage,
+        holds: &Holds,
     ) -> Self {
-        let members = candidates.iter().map(|(id, Candidate { metadata, target })| MemberInput {
+        let (drained, members): (Vec<_>, Vec<_>) =
+            candidates.iter().partition(|(id, it)| is_drained(holds, id, it.metadata));
+        let drained = drained.into_iter().map(|(id, _)| (*id).clone()).collect();
+        let members = members.into_iter().map(|(id, Candidate { metadata, target })| MemberInput {
             id: (*id).clone(),
             instance_id: metadata.instance_id.clone(),
             names: Arc::clone(&metadata.subscribed_topic_names),
             matched: metadata.subscribed_topic_regex.as_deref().and_then(|pattern| topics.of_regex(pattern)).cloned(),
             target: target.cloned(),
         });
-        Self { members: members.collect(), topics: image.topics.clone() }
+        Self { members: members.collect(), drained, topics: image.topics.clone() }
     }
 
     /// The subscribed topics, summed over the members.
@@ -92,8 +99,9 @@ impl AssignorInput {
     /// Runs the assignor with this name.
     pub(crate) fn assign(&self, name: &str) -> Assignment {
         let spec = self.spec();
-        let targets = assignor::assign(name, &spec);
+        let mut targets = if spec.members.is_empty() { Assignment::new() } else { assignor::assign(name, &spec) };
         assert_complete(&spec, &targets);
+        targets.extend(self.drained.iter().map(|id| (id.clone(), Partitions::default())));
         targets
     }
 

@@ -82,7 +82,7 @@ pub enum Cause {
     TopicsNotReady,
     /// The named setting, which affects the assignment, changed.
     ConfigChanged(String),
-    /// A hold on a classic group began or ended.
+    /// A hold began or ended.
     HoldsChanged,
     /// The initial rebalance delay elapsed.
     InitialDelayOver,

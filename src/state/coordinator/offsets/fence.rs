@@ -82,7 +82,7 @@ impl Members<'_> {
         env: &Env,
         partitions: &[(&TopicImage, i32)],
     ) -> Option<Result<(), ErrorCode>> {
-        let holds = Holds::of(self.image, self.id, env.wall());
+        let holds = Holds::on_assignment(self.image, self.id, env.wall());
         if holds.is_empty() || !partitions.iter().all(|(topic, partition)| holds.pauses(&topic.name, *partition)) {
             return None;
         }
@@ -106,15 +106,17 @@ impl Members<'_> {
 
     /// After a load, fences the paused partitions that no member has, because an operator may have set their offsets.
     pub(in crate::coordinator) fn restore_fence(self, soft: &mut Soft, env: &Env) {
-        let holds = Holds::of(self.image, self.id, env.wall());
+        let holds = Holds::on_assignment(self.image, self.id, env.wall());
         if holds.is_empty() || self.group.kind.is_empty() {
             return;
         }
         let Some(claims) = self.claims(&soft.classic, &mut |_, _, _| true) else { return };
-        let topics = self.group.offsets.iter().filter_map(|(key, offsets)| Some((self.image.topic(&key.name)?, offsets)));
+        let topics =
+            self.group.offsets.iter().filter_map(|(key, offsets)| Some((self.image.topic(&key.name)?, offsets)));
         let committed = topics.flat_map(|(topic, offsets)| offsets.map(move |offset| (topic, offset.partition)));
-        let released = committed
-            .filter(|(topic, partition)| holds.pauses(&topic.name, *partition) && !claims.contains(&topic.id, *partition));
+        let released = committed.filter(|(topic, partition)| {
+            holds.pauses(&topic.name, *partition) && !claims.contains(&topic.id, *partition)
+        });
         self.raise_fence(soft, released.map(|(topic, partition)| (topic.id, partition)));
     }
 

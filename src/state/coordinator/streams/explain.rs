@@ -124,7 +124,10 @@ impl Explainer<'_> {
                 metadata: metadata.clone(),
                 assigned: current.map(|current| current.assigned.clone()).unwrap_or_default(),
                 revoking: current.map(|current| pending_revocation(current).to_tasks()).unwrap_or_default(),
-                target: group.target_of(id).map(|target| unpaused(target, topology, &holds).into_owned()).unwrap_or_default(),
+                target: group
+                    .target_of(id)
+                    .map(|target| unpaused(target, topology, &holds).into_owned())
+                    .unwrap_or_default(),
             }
         });
         StreamsDetails {

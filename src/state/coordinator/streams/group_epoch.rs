@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use streamkeeper_base::config::GroupConfig;
+use streamkeeper_base::types::holds::{HOLDS_CONFIG, Holds};
 
 use super::configure::ConfiguredTopology;
 use super::group::NO_TOPOLOGY_EPOCH;
@@ -18,12 +19,22 @@ pub(super) struct NextMetadata<'a> {
 }
 
 impl<'a> NextMetadata<'a> {
-    pub(super) fn new(group: &'a StreamsGroup, config: &GroupConfig, configured: &ConfiguredTopology) -> Self {
+    pub(super) fn new(
+        group: &'a StreamsGroup,
+        config: &GroupConfig,
+        configured: &ConfiguredTopology,
+        holds: &Holds,
+    ) -> Self {
+        let mut assignment_configs = config::assignment_configs(config);
+        let drained: Vec<&str> = holds.drained_names().collect();
+        if !drained.is_empty() {
+            assignment_configs.insert(HOLDS_CONFIG.to_owned(), drained.join(","));
+        }
         Self {
             stored: &group.metadata,
             metadata_hash: configured.metadata_hash,
             validated_topology_epoch: if configured.is_ready() { configured.topology_epoch } else { NO_TOPOLOGY_EPOCH },
-            assignment_configs: config::assignment_configs(config),
+            assignment_configs,
         }
     }
 

@@ -10,6 +10,7 @@ use super::assignor::{Assignment, BuiltIn, GroupSpec, MemberSpec, Plan, Subtopol
 use super::config::AssignorKind;
 use super::configure::ConfiguredTopology;
 use super::group::NO_TOPOLOGY_EPOCH;
+use super::holds::Handover;
 use super::records::{
     StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMemberMetadataValue, StreamsGroupMetadataValue,
 };
@@ -46,12 +47,14 @@ pub(super) enum Delay {
 }
 
 /// The member state from which the assignor's input is built.
+#[allow(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(super) struct Candidate<'a> {
     pub(super) metadata: &'a StreamsGroupMemberMetadataValue,
     pub(super) current: Option<&'a StreamsGroupCurrentMemberAssignmentValue>,
     pub(super) target: Option<&'a Tasks>,
     /// The active tasks of `target` that a hold keeps from running. They count as the member's, so that they stay.
     pub(super) paused: TaskSet,
+    pub(super) is_drained: bool,
     pub(super) task_offsets: Option<&'a Arc<TaskOffsets>>,
     pub(super) task_end_offsets: Option<&'a Arc<TaskOffsets>>,
     pub(super) restores: Option<&'a Arc<Restores>>,
@@ -67,6 +70,7 @@ pub struct AssignorInput {
     spec: GroupSpec,
     /// In the order of the members of `spec`.
     uncopied: Vec<Uncopied>,
+    handover: Handover,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -89,6 +93,18 @@ impl AssignorInput {
         let offset_counts = self.uncopied.iter().map(|member| member.offsets.len() + member.end_offsets.len());
         let share_bytes = SHARE_BYTES * assignor::share_count(subtopologies.len(), members.len());
         REPLICA_BYTES * replica_counts.sum::<usize>() + OFFSET_BYTES * offset_counts.sum::<usize>() + share_bytes
+    }
+
+    /// Runs an assignor, whose plan must list every member of its input.
+    pub(crate) fn plan<E>(mut self, assignor: impl FnOnce(&GroupSpec) -> Result<Plan, E>) -> Result<Plan, E> {
+        let handover = std::mem::take(&mut self.handover);
+        let restores = self.spec.members.keys().zip(&self.uncopied).filter(|_| !handover.0.is_empty());
+        let restores: BTreeMap<_, _> =
+            restores.map(|(id, member)| (id.clone(), Arc::clone(&member.restores))).collect();
+        let spec = self.into_spec();
+        let mut plan = assignor(&spec)?;
+        handover.apply(&mut plan, &spec, |id| &restores.get(id).expect("each member has its restores").caught_up);
+        Ok(plan)
     }
 
     pub(crate) fn into_spec(mut self) -> GroupSpec {
@@ -118,6 +134,7 @@ pub(super) fn candidates<'a>(
             current: group.current.get(member_id),
             target: group.target_of(member_id),
             paused: TaskSet::default(),
+            is_drained: false,
             task_offsets: soft_member.map(|member| &member.task_offsets),
             task_end_offsets: soft_member.map(|member| &member.task_end_offsets),
             restores: soft_member.map(|member| &member.restores),
@@ -165,11 +182,13 @@ pub(super) fn compute(
     if cost(candidates, configured, config) > INLINE_COST_MAX {
         return Ok(None);
     }
-    let spec = input(candidates, configured, metadata, config, soft).into_spec();
-    let Plan { mut assignment, moves } = assignor.plan(&spec).map_err(|_| assignor_failed())?;
-    if IS_CHECKED_BUILD {
-        assignment = validate(&spec, assignment).expect("a built-in assignor returns a valid assignment");
-    }
+    let Plan { assignment, moves } = input(candidates, configured, metadata, config, soft).plan(|spec| {
+        let Plan { mut assignment, moves } = assignor.plan(spec).map_err(|_| assignor_failed())?;
+        if IS_CHECKED_BUILD {
+            assignment = validate(spec, assignment).expect("a built-in assignor returns a valid assignment");
+        }
+        Ok::<_, GroupError>(Plan { assignment, moves })
+    })?;
     Ok(Some(Plan { assignment: add_missing_members(assignment, candidates.keys()), moves }))
 }
 
@@ -256,7 +275,17 @@ pub(super) fn input(
         subtopologies: subtopologies.collect(),
         settings: config::assignment_settings(&metadata.last_assignment_configs, config),
     };
-    AssignorInput { spec, uncopied: eligible.map(|(_, candidate)| candidate.uncopied()).collect() }
+    // Only such assignors follow the progress of warm-up tasks.
+    let may_warm_up = AssignorKind::of(config) != AssignorKind::Immediate && spec.settings.num_warmup_replicas > 0;
+    let is_stateful = |id: &str, _| may_warm_up && spec.subtopologies.get(id).is_some_and(|it| it.is_stateful);
+    let drained = candidates.iter().filter(|(_, candidate)| candidate.is_drained && candidate.runs_topology());
+    let kept = drained.map(|(member_id, candidate)| {
+        let tasks =
+            candidate.target.filter(|_| !candidate.is_unresponsive).map(|target| target.active.filter(is_stateful));
+        (member_id.clone(), tasks.unwrap_or_default())
+    });
+    let handover = Handover(kept.collect());
+    AssignorInput { spec, uncopied: eligible.map(|(_, candidate)| candidate.uncopied()).collect(), handover }
 }
 
 /// The error for a failed assignor. Like Kafka's, it has no message.
@@ -265,9 +294,13 @@ fn assignor_failed() -> GroupError {
 }
 
 impl Candidate<'_> {
-    /// Whether the member runs the group's topology and can therefore be assigned tasks.
-    fn is_eligible(&self) -> bool {
+    fn runs_topology(&self) -> bool {
         self.metadata.topology_epoch != NO_TOPOLOGY_EPOCH
+    }
+
+    /// Whether the assignor may give tasks to the member.
+    fn is_eligible(&self) -> bool {
+        self.runs_topology() && !self.is_drained
     }
 
     fn uncopied(&self) -> Uncopied {

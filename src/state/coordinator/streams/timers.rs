@@ -2,10 +2,11 @@
 //! restart, the delay is skipped.
 
 use streamkeeper_base::config::GroupConfig;
+use streamkeeper_base::types::holds::Holds;
 use streamkeeper_base::types::{GroupId, MemberId};
 
 use super::soft::SoftGroup;
-use super::{StreamsGroup, config, target};
+use super::{StreamsGroup, config, holds, target};
 use crate::coordinator::members::pace::FIRST_START_DELAY_MS;
 use crate::coordinator::members::timers;
 use crate::coordinator::{Coordinator, Record, Soft, TimerKey, capacity};
@@ -75,7 +76,13 @@ fn first_assignment(
     let configured = &cached.topology;
     let config = config::effective(env, group_id, group);
     // No member has tasks yet, so it does not matter which are unresponsive.
-    let candidates = target::candidates(group, soft, |_| false);
+    let mut candidates = target::candidates(group, soft, |_| false);
+    holds::mark(
+        &mut candidates,
+        group,
+        group.topology.as_ref(),
+        &Holds::on_assignment(&env.image, group_id, env.wall()),
+    );
     let Ok(Some(plan)) = target::compute(&candidates, configured, metadata, &config, None) else { return None };
     let stored = |member_id: &MemberId| group.target_of(member_id);
     let target = target::to_store(plan.assignment, (group, metadata), stored, env.wall())?;

@@ -159,7 +159,9 @@ impl Member {
         self.assign(topics.iter().filter_map(|(name, numbers)| Some((image.topic(name)?.id, numbers))));
         match self.step() {
             Step::Rejoining if self.has_plain_assignor => {
-                if let Some(reduced) = consumer::without_partitions(&response.assignment, &|_, number| self.withheld.contains(&number)) {
+                if let Some(reduced) =
+                    consumer::without_partitions(&response.assignment, &|_, number| self.withheld.contains(&number))
+                {
                     response.assignment = reduced.into();
                 }
                 self.enter(Step::Revoking);

@@ -19,6 +19,7 @@ pub(super) fn update_soft_state(soft: &mut Soft, env: &Env, group_id: &GroupId, 
     }
     let group = soft.consumers.get_mut(group_id).expect("the group's soft state exists or has just been added");
     group.topics_version = Some(env.image.topics_version);
+    group.has_new_drains = std::mem::replace(&mut group.drains_hash, plan.drains_hash) != plan.drains_hash;
     if let Some(resolved) = &plan.resolved_regex {
         if let Some(versions) = resolved.versions {
             group.regex_versions.insert(resolved.pattern.clone(), versions);

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use streamkeeper_base::types::MemberId;
+use streamkeeper_base::types::holds::Holds;
 
 use super::{HeartbeatView, lookup};
 use crate::coordinator::consumer::assignor::{self, Assignment};
-use crate::coordinator::consumer::holds::unpaused;
+use crate::coordinator::consumer::holds::{drains_hash, unpaused};
 use crate::coordinator::consumer::member::{self, MemberRequest};
 use crate::coordinator::consumer::reconcile::{MemberState, ReconcileStep, reconcile};
 use crate::coordinator::consumer::records::{
@@ -32,6 +33,7 @@ pub(super) struct HeartbeatPlan<'a> {
     pub(super) resolved_regex: Option<ResolvedRegex>,
     /// A subscription regex that no member uses after this heartbeat.
     pub(super) unused_regex: Option<Arc<str>>,
+    pub(super) drains_hash: i64,
     pub(super) next_group_metadata: Option<ConsumerGroupMetadataValue>,
     /// The new target assignment of all members and its metadata, if this heartbeat computed one.
     pub(super) next_target: Option<(Assignment, TargetMetadata)>,
@@ -95,6 +97,7 @@ pub(super) fn build<'a>(
         next_metadata,
         resolved_regex,
         unused_regex: None,
+        drains_hash: drains_hash(view.env, &view.group_id),
         next_group_metadata: None,
         next_target: None,
         offloaded: None,
@@ -139,10 +142,11 @@ fn unused_regex(plan: &HeartbeatPlan<'_>) -> Option<Arc<str>> {
 }
 
 /// Returns the new group metadata if the group epoch must be bumped because of a change to the membership, the
-/// subscription, the selected assignor or the topics.
+/// subscription, the selected assignor, the topics or the drains.
 fn bump_group_epoch(view: &HeartbeatView<'_, '_>, plan: &HeartbeatPlan<'_>) -> Option<ConsumerGroupMetadataValue> {
     let stored = &view.group.metadata;
-    let has_same_topics = view.soft.and_then(|soft| soft.topics_version) == Some(view.env.image.topics_version);
+    let checked = view.soft.map(|soft| (soft.topics_version, soft.drains_hash));
+    let has_same_topics = checked == Some((Some(view.env.image.topics_version), plan.drains_hash));
     let subscription_changes = plan.subscription_changes();
     // An existing member that takes over another member's instance id abandons its own partitions, which must be
     // reassigned.
@@ -151,7 +155,7 @@ fn bump_group_epoch(view: &HeartbeatView<'_, '_>, plan: &HeartbeatPlan<'_>) -> O
     let metadata_hash = if has_same_topics && !subscription_changes && !abandons_partitions {
         stored.metadata_hash
     } else {
-        plan.topics().metadata_hash(&view.env.image, &replaced_metadata(plan), Some(plan.metadata()))
+        plan.topics().metadata_hash(&view.env.image, &replaced_metadata(plan), Some(plan.metadata())) ^ plan.drains_hash
     };
     let needs_bump = plan.member.is_new
         || abandons_partitions
@@ -186,7 +190,8 @@ fn plan_target(view: &HeartbeatView<'_, '_>, plan: &mut HeartbeatPlan<'_>) {
     let candidates = candidates(plan);
     let requested = candidates.values().map(|candidate| candidate.metadata.server_assignor.as_deref());
     let assignor = assignor::preferred(&env.config.group_consumer_assignors, requested).name();
-    let input = AssignorInput::new(&candidates, plan.topics(), &env.image);
+    let holds = Holds::on_assignment(&env.image, &view.group_id, env.wall());
+    let input = AssignorInput::new(&candidates, plan.topics(), &env.image, &holds);
     // A classic member joins to get the assignment, and would have to join again.
     let may_offload = plan.metadata().classic_member_metadata.is_none();
     if may_offload && input.subscription_count() > env.limits.inline_subscriptions {

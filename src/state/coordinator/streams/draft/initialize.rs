@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use streamkeeper_base::types::holds::Holds;
 use streamkeeper_base::types::{Authorizer, ErrorCode, GroupId};
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::{StreamsGroupInitializeRequest, StreamsGroupInitializeResponse};
@@ -164,7 +165,8 @@ fn records(
     });
     let mut records: Vec<Record> = members.collect();
     let config = config::effective_in_draft(env, group_id);
-    let metadata = group_epoch::NextMetadata::new(group, &config, configured).bump_epoch();
+    let holds = Holds::on_assignment(&env.image, group_id, env.wall());
+    let metadata = group_epoch::NextMetadata::new(group, &config, configured, &holds).bump_epoch();
     records.push(Record::StreamsGroupTopology { group: group_id.clone(), value: Some(topology) });
     records.push(Record::StreamsGroupMetadata { group: group_id.clone(), value: Some(metadata) });
     records

@@ -9,6 +9,7 @@ use super::plan::{HeartbeatPlan, TargetUpdate};
 use crate::coordinator::GroupError;
 use crate::coordinator::members::schedule::is_interval_over;
 use crate::coordinator::streams::config::{self, AssignorKind};
+use crate::coordinator::streams::holds;
 use crate::coordinator::streams::records::StreamsGroupMetadataValue;
 use crate::coordinator::streams::soft::steps::Steps;
 use crate::coordinator::streams::target::{self, Candidate, Delay};
@@ -114,6 +115,7 @@ fn candidates<'p>(view: &HeartbeatView<'p, 'p>, plan: &'p HeartbeatPlan<'p>) -> 
         current: Some(&plan.member.current),
         target: plan.member.target,
         paused: TaskSet::default(),
+        is_drained: false,
         task_offsets: plan.offsets.offsets.as_ref().or(stored_offsets),
         task_end_offsets: plan.offsets.end_offsets.as_ref().or(stored_end_offsets),
         restores: Some(&plan.offsets.restores),
@@ -122,11 +124,6 @@ fn candidates<'p>(view: &HeartbeatView<'p, 'p>, plan: &'p HeartbeatPlan<'p>) -> 
         may_be_replaced: false,
     };
     candidates.insert(plan.member.member_id.clone(), candidate);
-    for candidate in candidates.values_mut().filter(|_| !plan.holds.is_empty()) {
-        let Some(target) = candidate.target else { continue };
-        let paused = target.active.difference(&plan.unpaused(target).active);
-        let is_warming_up = |id: &str, partition| candidate.current.is_some_and(|current| current.assigned.warmup.contains(id, partition));
-        candidate.paused = paused.filter(|id, partition| !view.group.ownership.active.is_held(id, partition) && !is_warming_up(id, partition));
-    }
+    holds::mark(&mut candidates, view.group, plan.topology(), &plan.holds);
     candidates
 }

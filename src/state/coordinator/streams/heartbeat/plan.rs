@@ -1,7 +1,6 @@
 //! Plans the changes that a heartbeat makes. Nothing is stored until the plan is complete, so each step reads the
 //! results of earlier steps from the plan.
 
-use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -94,9 +93,9 @@ impl HeartbeatPlan<'_> {
         self.next_current.as_ref().unwrap_or(&self.member.current)
     }
 
-    /// What a member is to run of its target.
-    pub(super) fn unpaused<'t>(&self, target: &'t Tasks) -> Cow<'t, Tasks> {
-        holds::unpaused(target, self.next_topology.as_ref().or(self.group.topology.as_ref()), &self.holds)
+    /// Returns the group's topology after the heartbeat.
+    pub(super) fn topology(&self) -> Option<&StreamsGroupTopologyValue> {
+        self.next_topology.as_ref().or(self.group.topology.as_ref())
     }
 
     /// Returns the epoch of the target assignment after the heartbeat.
@@ -160,7 +159,8 @@ pub(super) fn build<'a>(
     let member_changed = triggers_assignment(&member.metadata, metadata, request)
         // Reassign abandoned tasks now. Kafka 4.4.0 leaves them unassigned until something else triggers an assignment.
         || member.abandoned.is_some();
-    let next = NextMetadata::new(view.group, &view.config, &configured);
+    let holds = Holds::on_assignment(&view.env.image, &view.group_id, view.env.wall());
+    let next = NextMetadata::new(view.group, &view.config, &configured, &holds);
     let next_group_metadata = if member_changed || next.has_changed() { Some(next.bump_epoch()) } else { None };
     let starts_initial_delay = view.group.is_empty() && view.initial_delay_ms > 0 && !view.initial_delay_is_running;
 
@@ -173,7 +173,7 @@ pub(super) fn build<'a>(
         next_metadata,
         next_topology,
         configured,
-        holds: Holds::of(&view.env.image, &view.group_id, view.env.wall()),
+        holds,
         owned,
         owned_fingerprint,
         offsets,
@@ -236,7 +236,7 @@ fn reconcile_member(plan: &HeartbeatPlan<'_>) -> Result<Option<StreamsGroupCurre
     let target_epoch = plan.assignment_epoch();
     let no_tasks = Tasks::default();
     let computed = plan.target.computed.as_ref().and_then(|target| target.assignment.get(&plan.member.member_id));
-    let target = plan.unpaused(computed.or(plan.member.target).unwrap_or(&no_tasks));
+    let target = holds::unpaused(computed.or(plan.member.target).unwrap_or(&no_tasks), plan.topology(), &plan.holds);
     if is_reconciled(current, target_epoch, &target) {
         return Ok(None);
     }

@@ -63,7 +63,11 @@ pub(crate) struct ReconcileStep<'a> {
 }
 
 /// Whether a member has reached its target. Within an epoch, a hold can pause or resume active tasks.
-pub(crate) fn is_reconciled(current: &StreamsGroupCurrentMemberAssignmentValue, target_epoch: i32, target: &Tasks) -> bool {
+pub(crate) fn is_reconciled(
+    current: &StreamsGroupCurrentMemberAssignmentValue,
+    target_epoch: i32,
+    target: &Tasks,
+) -> bool {
     MemberState::from_byte(current.state) == MemberState::Stable
         && current.member_epoch == target_epoch
         && current.assigned.active.equals(&target.active)

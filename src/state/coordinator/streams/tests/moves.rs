@@ -496,3 +496,33 @@ fn group_settles_if_members_report_late_and_only_changes() {
         assert_eq!(script.streams_group().state(), StreamsGroupState::Stable, "seed {seed}");
     }
 }
+
+#[test]
+fn drained_process_keeps_each_task_until_its_next_owner_has_caught_up() {
+    let mut script = start(2, &["streams.num.standby.replicas=0"]);
+    script.harness.set_group_config("g", "holds", "drain pA");
+    heartbeat(&mut script, "B", &["offsets=0:0:5;0:1:5", "ends=0:0:100;0:1:100"]);
+    heartbeat(&mut script, "B", &[]);
+    assert_eq!((active_count(&script, "A"), script.streams_group().target_of("B").unwrap().warmup.len()), (2, 2));
+
+    heartbeat(&mut script, "B", &["offsets=0:0:95;0:1:5"]);
+    assert_eq!((active_count(&script, "A"), active_count(&script, "B")), (1, 1));
+    heartbeat(&mut script, "B", &["offsets=0:0:100;0:1:95"]);
+    assert!(script.streams_group().target_of("A").unwrap().is_empty());
+    assert_eq!((active_count(&script, "B"), moves(&script).count()), (2, 0));
+}
+
+#[test]
+fn paused_task_is_a_standby_of_its_member() {
+    let mut script = start(1, &[]);
+    script.harness.set_group_config("g", "holds", "pause in");
+    let roles = |response: StreamsGroupHeartbeatResponse| {
+        (response.active_tasks.unwrap().len(), response.standby_tasks.unwrap().len())
+    };
+    assert_eq!(roles(heartbeat(&mut script, "A", &[])), (0, 1));
+    heartbeat(&mut script, "A", &["own"]);
+    run(&mut script, "J C pC offsets= ends=; assign");
+    assert_eq!(active_count(&script, "A"), 1);
+    script.harness.set_group_config("g", "holds", "");
+    assert_eq!(roles(heartbeat(&mut script, "A", &[])), (1, 0));
+}

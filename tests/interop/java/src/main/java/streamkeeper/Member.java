@@ -12,6 +12,7 @@ import java.util.stream.Collectors;
 import org.apache.kafka.clients.consumer.CommitFailedException;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
+import org.apache.kafka.clients.consumer.CooperativeStickyAssignor;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.SubscriptionPattern;
 import org.apache.kafka.common.TopicPartition;
@@ -47,6 +48,9 @@ public final class Member {
             if (protocol.equals("classic")) {
                 settings.putAll(Map.of("session.timeout.ms", 15000, "heartbeat.interval.ms", 500));
             }
+        }
+        if (System.getenv().containsKey("COOPERATIVE") && protocol.equals("classic")) {
+            settings.put("partition.assignment.strategy", CooperativeStickyAssignor.class.getName());
         }
         if (args.length > 5) {
             settings.put("group.instance.id", args[5]);
