@@ -60,7 +60,7 @@ pub fn batch(bytes: &[u8]) -> bool {
 
 /// Decodes a consumer protocol subscription or assignment. The broker parses these for classic groups.
 pub fn subscription(bytes: &[u8]) -> bool {
-    let as_assignment = consumer::assigned_partitions(&bytes.to_vec().into());
+    let as_assignment = consumer::assigned_partitions(bytes);
     consumer::subscription(bytes).is_some() | consumer::subscribed_topics(bytes).is_some() | as_assignment.is_some()
 }
 
