@@ -1,6 +1,7 @@
 //! Log lines for deleted records, and for changes to ACLs, users, quotas and subjects.
 
 use streamkeeper_base::types::MetadataImage;
+use streamkeeper_base::types::access::QuotaEntity;
 use streamkeeper_cluster::access::{self, AccessControl};
 use streamkeeper_cluster::partitions::{self, PartitionStates};
 use streamkeeper_cluster::registry::{self, RegistryImage, SubjectConfigValue};
@@ -89,18 +90,34 @@ pub(crate) fn log_access(events: &mut Events, state: &AccessControl, record: &ac
             );
         }
         access::Record::ScramCredentials { user, value: Some(credentials) } if !credentials.is_empty() => {
-            event!(events, user = truncated(user), mechanisms = debug(credentials.keys()), "SCRAM credentials changed");
+            let mechanisms = credentials.keys().map(|mechanism| mechanism.name()).collect::<Vec<_>>().join(", ");
+            event!(events, user = truncated(user), mechanisms, "SCRAM credentials changed");
         }
         access::Record::ScramCredentials { user, .. } => {
             event!(events, user = truncated(user), "SCRAM credentials deleted");
         }
         access::Record::ClientQuota { value: Some(value), .. } => {
-            event!(events, entity = debug(&value.entity), quotas = debug(&value.quotas), "client quotas changed");
+            let quotas: Vec<String> =
+                value.quotas.iter().map(|(quota, limit)| format!("{}={limit}", quota.key())).collect();
+            event!(events, entity = entity_text(&value.entity), quotas = quotas.join(", "), "client quotas changed");
         }
         access::Record::ClientQuota { id, value: None } => {
             if let Some(entity) = state.quota_entity(*id) {
-                event!(events, entity = debug(entity), "client quotas deleted");
+                event!(events, entity = entity_text(entity), "client quotas deleted");
             }
         }
     }
+}
+
+/// Formats an entity as `user ann, default client id`.
+fn entity_text(QuotaEntity { user, client_id, ip }: &QuotaEntity) -> String {
+    let parts =
+        [("user", user), ("client id", client_id), ("IP address", ip)].into_iter().filter_map(|(kind, name)| {
+            Some(
+                name.as_ref()?
+                    .text()
+                    .map_or_else(|| format!("default {kind}"), |name| format!("{kind} {}", truncated(name))),
+            )
+        });
+    parts.collect::<Vec<_>>().join(", ")
 }

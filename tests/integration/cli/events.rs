@@ -188,8 +188,8 @@ async fn changes_to_acls_and_quotas_are_logged() {
     expect![[r#"
         request{client_id="ops" host="127.0.0.1"}: ACL created principal="User:ann" host="*" permission=Allow operation=Read resource=Topic pattern=Literal name="orders"
         request{client_id="ops" host="127.0.0.1"}: ACL deleted principal="User:ann" host="*" permission=Allow operation=Read resource=Topic pattern=Literal name="orders"
-        request{client_id="ops" host="127.0.0.1"}: client quotas changed entity=QuotaEntity { user: Some(Named("ann")), client_id: None, ip: None } quotas={ProducerByteRate: 1024.0}
-        request{client_id="ops" host="127.0.0.1"}: client quotas deleted entity=QuotaEntity { user: Some(Named("ann")), client_id: None, ip: None }
+        request{client_id="ops" host="127.0.0.1"}: client quotas changed entity="user ann" quotas="producer_byte_rate=1024"
+        request{client_id="ops" host="127.0.0.1"}: client quotas deleted entity="user ann"
         stopping
         server stopped
     "#]].assert_eq(&stop_and_read_log(server, dir.path()));
