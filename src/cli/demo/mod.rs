@@ -154,7 +154,7 @@ impl Demo<'_> {
         let scheme = if http.is_https() { "https" } else { "http" };
         print(format_args!(
             "A streams group (KIP-1071) counts words. Its members are simulated: they use the real protocol, without a JVM.\n\
-             Watch it at {scheme}://{http}/#/groups/{group}\n\
+             Watch it at {scheme}://{http}/#/group?id={group}\n\
              Each line has the group's state, its sample of {METRIC}, and the tasks.\n"
         ))?;
         self.act(Application::configure_group)?;

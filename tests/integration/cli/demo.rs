@@ -27,6 +27,7 @@ fn group_passes_through_its_states_and_is_removed() {
     assert!(output.status.success(), "{output:?}");
     let printed = String::from_utf8(output.stdout).expect("the output is UTF-8");
     assert!(printed.contains("Its members are simulated"), "{printed}");
+    assert!(printed.contains(&format!("http://{}/#/group?id=demo-", server.http())), "{printed}");
 
     let mut rest = printed.as_str();
     for expected in [
