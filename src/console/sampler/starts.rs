@@ -113,7 +113,7 @@ impl<'a> FirstFetches<'a> {
     ) -> Starts {
         let mut starts = Starts::new();
         for (topic, position) in group.positions() {
-            let Some(owner) = &position.owner else { continue };
+            let Some(owner) = position.owner.as_ref().filter(|_| position.offset.is_none()) else { continue };
             // Faust and Quix Streams assign their changelogs to themselves, but only write to them.
             let is_read = image.topic_by_id(topic.id).is_some() && !is_changelog_name(&group.id, &topic.name);
             if !is_read || self.starts_left == 0 {

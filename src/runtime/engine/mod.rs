@@ -323,6 +323,12 @@ impl<X: Extension> Engine<X> {
 
         let changes =
             GroupChanges::before(&self.coordinator.hard, &mut self.coordinator.soft, group, &decision.records);
+        let records_of = |partition| {
+            let log = self.extension.log_offsets(&self.env, partition);
+            log.start..self.extension.end_of_records(partition).unwrap_or(log.end)
+        };
+        let MachineState { hard, soft } = &mut self.coordinator;
+        hard.note_departures(soft, &self.env, group, &changes.decisions, records_of);
         self.apply_coordinator(decision, items, step);
         changes.log(&mut step.events, &self.coordinator.hard, &self.coordinator.soft, group);
     }

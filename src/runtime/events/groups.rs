@@ -109,7 +109,7 @@ pub(crate) fn log_lost_changelogs(coordinator: &Coordinator, effects: &[Effect])
 /// is unknown afterwards.
 pub(crate) struct GroupChanges {
     type_before: Option<GroupType>,
-    decisions: Vec<HistoryEntry>,
+    pub(crate) decisions: Vec<HistoryEntry>,
     gained_tasks: Vec<(MemberId, TaskSet)>,
     clients: BTreeMap<MemberId, MemberClient>,
 }
@@ -119,7 +119,10 @@ impl GroupChanges {
         let decisions: Vec<HistoryEntry> = soft.take_new_decisions(group_id).cloned().collect();
         let members = decisions.iter().flat_map(|entry| &entry.causes).filter_map(|cause| describe(cause)?.0);
         let clients = members.filter_map(|id| Some((id.clone(), coordinator.client_of(soft, group_id, id)?))).collect();
-        let gained_tasks = records.iter().filter_map(|record| coordinator.gained_tasks(record)).collect();
+        let gained_tasks: Vec<_> = records.iter().filter_map(|record| coordinator.gained_tasks(record)).collect();
+        for (_, tasks) in &gained_tasks {
+            soft.count_task_moves(group_id, tasks);
+        }
         Self { type_before: coordinator.type_of(group_id), decisions, gained_tasks, clients }
     }
 

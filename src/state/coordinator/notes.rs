@@ -29,7 +29,7 @@ impl Input {
 impl Soft {
     /// Measures a group's notes after they may have changed, and evicts notes if all of them exceed the limit.
     pub(super) fn account_notes(&mut self, env: &Env, group_id: &GroupId) {
-        let history_bytes: usize = self.histories_mut(group_id).map(|history| history.bytes()).sum();
+        let history_bytes: usize = self.histories(group_id).map(History::bytes).sum();
         let bytes = history_bytes + self.streams.get(group_id).map_or(0, streams::SoftGroup::topology_note_bytes);
         if bytes == 0 {
             self.notes.remove(group_id);
@@ -44,6 +44,16 @@ impl Soft {
                 group.drop_topology_notes();
             }
         }
+    }
+
+    pub(super) fn histories(&self, group_id: &str) -> impl Iterator<Item = &History> {
+        let histories = [
+            self.classic.history(group_id),
+            self.consumers.get(group_id).map(|group| &group.history),
+            self.shares.get(group_id).map(|group| &group.history),
+            self.streams.get(group_id).map(|group| &group.history),
+        ];
+        histories.into_iter().flatten()
     }
 
     /// The group's history, wherever its type keeps it.

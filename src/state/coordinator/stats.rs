@@ -13,7 +13,9 @@ use streamkeeper_base::types::{
 };
 
 use super::members::config::group_config;
+use super::members::departures::Stall;
 use super::members::findings::Findings;
+use super::members::history::Totals;
 use super::members::membership::{Assignee, Membership, Summary};
 use super::streams::stats::Health;
 use super::{Coordinator, Group, GroupKind, GroupLabel, GroupType, Soft, classic, consumer, share, streams};
@@ -48,6 +50,7 @@ pub struct GroupStats {
     /// Empty unless the group is a streams group.
     pub health: Health,
     pub findings: Findings,
+    pub totals: Totals,
     /// The topics that the group reads, sorted by name.
     pub inputs: Vec<InputTopic>,
     /// Whether this is a share group that starts at the log start offset where it has no start offset yet.
@@ -70,11 +73,13 @@ pub struct Position {
     pub partition: i32,
     /// The committed offset, or the start offset for a share group.
     pub offset: Option<i64>,
+    /// The wall-clock time of the commit.
+    pub committed_at: Option<TimestampMs>,
     /// Whether an open transaction is about to replace `offset`.
     pub is_pending: bool,
     /// The number of records from `offset` on that a share group has already completed.
     pub completed_count: i64,
-    /// The member that chooses where to start. Set only if there is no `offset`, and never in a share group.
+    /// Never set in a share group.
     pub owner: Option<Arc<Owner>>,
 }
 
@@ -116,13 +121,19 @@ impl Coordinator {
 
 impl GroupStats {
     pub(super) fn of(id: &GroupId, group: &Group, soft: &Soft, env: &Env, share_progress: &[ShareProgress]) -> Self {
-        let Summary { membership, findings, assignees } = match &group.kind {
+        let Summary { membership, mut findings, assignees } = match &group.kind {
             GroupKind::Simple => Summary::default(),
             GroupKind::Classic(_) => classic::explain::summary(id, soft, env),
             GroupKind::Consumer(group) => consumer::explain::summary(id, group, soft, env),
             GroupKind::Share(group) => share::explain::summary(id, group, soft, env, share_progress),
             GroupKind::Streams(group) => streams::stats::summary(id, group, soft, env),
         };
+        findings.disconnected_members = soft.presence.disconnected_members(id);
+        let is_current = |stall: &Stall| {
+            let topic = env.image.topic_by_id(stall.partition.topic_id);
+            topic.is_some_and(|topic| !stall.is_over(group.consumed_offset(topic, stall.partition), env.now))
+        };
+        findings.crash_loops = soft.histories(id).flat_map(|it| it.departures.loops()).filter(is_current).collect();
         let health =
             group.kind.as_streams().map(|group| streams::stats::health(id, group, soft, env)).unwrap_or_default();
         let assigned_count: usize = assignees.iter().map(|assignee| assignee.partitions.len()).sum();
@@ -152,6 +163,7 @@ impl GroupStats {
             unstable_ms: soft.unstable.since(id).map(|since| env.now.0 - since.0),
             health,
             findings,
+            totals: soft.histories(id).next().map(|history| history.totals).unwrap_or_default(),
             inputs,
             starts_at_earliest,
             weight: 10 * costly_items + cheap_items + positions_weight,
@@ -170,7 +182,8 @@ impl InputTopic {
     }
 }
 
-/// Collects a group's positions in the partitions that exist. The first position of a partition counts.
+/// Collects a group's positions in the partitions that exist. A committed position precedes an assigned one,
+/// and takes its owner.
 struct Positions<'a> {
     image: &'a MetadataImage,
     topics: BTreeMap<TopicId, InputTopic>,
@@ -190,6 +203,7 @@ impl Positions<'_> {
             let positions = offsets.filter(|committed| committed.offset >= 0).map(|committed| Position {
                 partition: committed.partition,
                 offset: Some(committed.offset),
+                committed_at: Some(committed.commit_timestamp),
                 is_pending: !group.pending.is_empty() && group.pending.contains(topic, committed.partition),
                 ..Position::default()
             });
@@ -229,7 +243,13 @@ impl Positions<'_> {
         let mut inputs: Vec<_> = self.topics.into_values().filter(|input| !input.positions.is_empty()).collect();
         for input in &mut inputs {
             input.positions.sort_by_key(|position| position.partition);
-            input.positions.dedup_by_key(|position| position.partition);
+            input.positions.dedup_by(|next, kept| {
+                let is_same = next.partition == kept.partition;
+                if is_same && kept.owner.is_none() {
+                    kept.owner = next.owner.take();
+                }
+                is_same
+            });
         }
         inputs.sort_by(|first, second| first.topic.name.cmp(&second.topic.name));
         inputs

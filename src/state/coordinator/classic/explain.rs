@@ -9,6 +9,7 @@ use streamkeeper_protocol::consumer::{assigned_partitions, subscription};
 use super::ClassicGroup;
 use super::ClassicGroupState::{CompletingRebalance, Dead, Empty, PreparingRebalance, Stable};
 use super::live::{self, LiveGroup};
+use super::records::MemberMetadata;
 use super::subscription::Subscription;
 use crate::Env;
 use crate::coordinator::changes::MemberClient;
@@ -73,19 +74,23 @@ pub(in crate::coordinator) fn summary<'a>(id: &GroupId, soft: &'a Soft, env: &En
                 count => findings.assigned_count += count,
             }
         }
-        let mut partitions = Vec::new();
-        for (name, indexes) in assigned {
-            let Some(topic) = env.image.topic(&name) else { continue };
-            partitions.extend(indexes.into_iter().map(|partition| TopicPartition { topic_id: topic.id, partition }));
-        }
         assignees.push(Assignee {
             member_id,
             client_id: &metadata.client_id,
             client_host: &metadata.client_host,
-            partitions,
+            partitions: in_existing_topics(assigned, env),
         });
     }
     summary
+}
+
+fn in_existing_topics(assigned: BTreeMap<String, Vec<i32>>, env: &Env) -> Vec<TopicPartition> {
+    let mut partitions = Vec::new();
+    for (name, indexes) in assigned {
+        let Some(topic) = env.image.topic(&name) else { continue };
+        partitions.extend(indexes.into_iter().map(|partition| TopicPartition { topic_id: topic.id, partition }));
+    }
+    partitions
 }
 
 /// A group without soft state is described as empty.
@@ -113,17 +118,39 @@ pub(in crate::coordinator) fn describe(
     GroupDescription { epoch, assignment_epoch: epoch, members, waits, history, ..base }
 }
 
-/// The client of a live member, or else of a member in the `stored` group.
 pub(in crate::coordinator) fn client_of(
     soft: &Soft,
     group_id: &str,
-    stored: Option<&super::ClassicGroup>,
+    stored: Option<&ClassicGroup>,
     member_id: &MemberId,
 ) -> Option<MemberClient> {
+    let member = find_member(soft, group_id, stored, member_id)?;
+    Some(MemberClient::new(&member.client_id, &member.client_host, member.group_instance_id.as_ref()))
+}
+
+/// The last assignment of a consumer.
+pub(in crate::coordinator) fn partitions_of(
+    soft: &Soft,
+    group_id: &str,
+    stored: &ClassicGroup,
+    member_id: &MemberId,
+    env: &Env,
+) -> Vec<TopicPartition> {
+    let member = find_member(soft, group_id, Some(stored), member_id).filter(|_| stored.protocol_type() == CONSUMER);
+    let assigned = member.and_then(|member| assigned_partitions(&Bytes::copy_from_slice(&member.assignment)));
+    in_existing_topics(assigned.unwrap_or_default(), env)
+}
+
+/// Finds a live member, or else a member in the `stored` group.
+fn find_member<'a>(
+    soft: &'a Soft,
+    group_id: &str,
+    stored: Option<&'a ClassicGroup>,
+    member_id: &MemberId,
+) -> Option<&'a MemberMetadata> {
     let live = soft.classic.get(group_id).and_then(|live| live.members().get(member_id));
     let find_stored = || stored?.metadata()?.members.iter().find(|member| member.member_id == *member_id);
-    let member = live.map(|member| &member.metadata).or_else(find_stored)?;
-    Some(MemberClient::new(&member.client_id, &member.client_host, member.group_instance_id.as_ref()))
+    live.map(|member| &member.metadata).or_else(find_stored)
 }
 
 fn members(group_id: &GroupId, live: &LiveGroup, soft: &Soft, env: &Env) -> Vec<Member> {

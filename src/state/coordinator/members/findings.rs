@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use streamkeeper_base::types::{MetadataImage, TopicName};
 use streamkeeper_protocol::shortened;
 
+use super::departures::Stall;
+
 /// The maximum number of names kept per list. Further names are only counted.
 const NAMES_MAX: usize = 5;
 /// The maximum number of members per group whose client id and host are collected.
@@ -23,6 +25,10 @@ pub struct Findings {
     pub idle_members: NameSample,
     /// The number of members that have missed their recent heartbeats.
     pub overdue_count: usize,
+    /// Members whose connection has closed or whose host is silent, and that have not been removed yet.
+    pub disconnected_members: NameSample,
+    /// The partitions whose owners keep going away.
+    pub crash_loops: Vec<Stall>,
     /// The number of partitions or active tasks across all members. May be 0 if no member is idle.
     pub assigned_count: usize,
     /// Whether records of a share group wait for their dead letters.

@@ -11,6 +11,7 @@ use streamkeeper_base::types::{ErrorCode, MemberId, TimestampMs};
 use streamkeeper_protocol::member_epoch::LEAVE_STATIC_EPOCH;
 use streamkeeper_protocol::{any_of, shortened};
 
+use super::departures::Departures;
 use super::{BaseGroup, Change, EpochGroup};
 use crate::coordinator::{GroupError, Input, Record, Soft, TimerKey};
 
@@ -26,8 +27,19 @@ pub struct History {
     pub decisions: VecDeque<HistoryEntry>,
     /// The most recent rejected join.
     pub rejected_join: Option<RejectedJoin>,
+    pub(in crate::coordinator) departures: Departures,
+    pub(in crate::coordinator) totals: Totals,
     /// The number of entries added since the last [`History::take_new`].
     pub(crate) new_count: usize,
+}
+
+/// Counts that begin with the history.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Totals {
+    /// The members that were removed without having asked to leave.
+    pub removed_members: u64,
+    /// The active tasks that members have received.
+    pub task_moves: u64,
 }
 
 /// A decision that affects the whole group.
@@ -152,7 +164,7 @@ impl Cause {
     }
 
     /// The member id or the setting that the cause names, if any.
-    fn text(&self) -> &str {
+    pub fn text(&self) -> &str {
         match self {
             Self::Joined(member_id)
             | Self::StaticRejoined(member_id)
@@ -195,7 +207,7 @@ impl History {
         let causes = self.decisions.iter().flat_map(|entry| &entry.causes);
         let cause_bytes: usize = causes.map(|cause| size_of::<Cause>() + cause.text().len()).sum();
         let rejection_bytes = self.rejected_join.as_ref().map_or(0, |join| join.member_id.len() + join.reason.len());
-        self.decisions.capacity() * size_of::<HistoryEntry>() + cause_bytes + rejection_bytes
+        self.decisions.capacity() * size_of::<HistoryEntry>() + cause_bytes + rejection_bytes + self.departures.bytes()
     }
 
     /// The entries added since the last call.

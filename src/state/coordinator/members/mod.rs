@@ -9,6 +9,7 @@
 pub(super) mod classic_requests;
 pub(super) mod config;
 mod counts;
+pub mod departures;
 pub(super) mod epochs;
 pub mod explain;
 pub mod findings;

@@ -120,7 +120,9 @@ fn reported_lag(
         return if is_counted { Lag::TimedOut } else { Lag::Unknown { assumed_at: Some(at) } };
     }
     match member.progress(task).and_then(|(offset, end_offset)| lag(offset, end_offset)) {
-        Some(records) if records > config.streams_acceptable_recovery_lag => Lag::Records(records),
+        Some(records) if records > config.streams_acceptable_recovery_lag => {
+            Lag::Records(member.restores.lag_at_report(task).unwrap_or(records))
+        }
         Some(_) => Lag::Acceptable,
         None => Lag::Unknown { assumed_at: None },
     }

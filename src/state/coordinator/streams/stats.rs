@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use streamkeeper_base::types::{CollectMap, GroupId, MetadataImage, ProcessId, TopicId, TopicName, TopicPartition};
+use streamkeeper_base::types::{
+    CollectMap, GroupId, MemberId, MetadataImage, ProcessId, TopicId, TopicName, TopicPartition,
+};
 
 use super::records::{StreamsGroupTopologyValue, Subtopology};
 use super::soft::{SoftGroup, SoftMember, configured};
@@ -84,6 +86,24 @@ fn assignees<'a>(group: &'a StreamsGroup, image: &MetadataImage) -> Vec<Assignee
     assignees.collect()
 }
 
+/// The input partitions of a member's active tasks, including those that it has yet to revoke.
+pub(in crate::coordinator) fn partitions_of(
+    group: &StreamsGroup,
+    member_id: &MemberId,
+    image: &MetadataImage,
+) -> Vec<TopicPartition> {
+    let Some((current, topology)) = group.current.get(member_id).zip(group.topology.as_ref()) else {
+        return Vec::new();
+    };
+    let subtopologies = topology.subtopologies.iter().map(|it| (&it.subtopology_id, it)).collect_map();
+    let mut partitions = Vec::new();
+    for (id, partition, _) in current.assigned.active.iter().chain(current.active_pending_revocation.iter()) {
+        let inputs = subtopologies.get(id).into_iter().flat_map(|it| it.inputs()).filter_map(|name| image.topic(name));
+        partitions.extend(inputs.map(|topic| TopicPartition { topic_id: topic.id, partition }));
+    }
+    partitions
+}
+
 /// Finds missing source topics, overdue members, and members that have no tasks in any role.
 fn findings(group_id: &GroupId, group: &StreamsGroup, soft: &Soft, env: &Env) -> Findings {
     let mut findings = Findings {
@@ -161,7 +181,7 @@ impl Health {
             progress.task_end_offsets.keys().filter_map(move |task| {
                 let (subtopology, partition) = task;
                 let role = assigned.role_of(subtopology, *partition)?;
-                let (offset, end_offset) = progress.progress(task).filter(|_| !progress.restores.is_timed(task))?;
+                let (offset, end_offset) = progress.last_report(task).filter(|_| !progress.restores.is_timed(task))?;
                 let lag = assignor::lag(offset, end_offset)?;
                 Some(Restore { subtopology, partition: *partition, role, process_id, end_offset, lag })
             })

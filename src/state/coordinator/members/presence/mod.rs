@@ -22,6 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use streamkeeper_base::types::{ErrorCode, GroupId, MemberId, TimestampMs};
 
 use self::producers::Producer;
+use super::findings::NameSample;
 use super::history::Cause;
 use super::{epochs, timers};
 use crate::coordinator::{Effect, GroupError, TimerKey};
@@ -126,6 +127,12 @@ enum Link {
     Dead(Death),
 }
 
+impl Link {
+    const fn is_lost(self) -> bool {
+        !matches!(self, Self::Open { .. } | Self::Unknown)
+    }
+}
+
 #[derive(Clone, Copy, Debug)]
 pub(in crate::coordinator) struct Death {
     pub(in crate::coordinator) cause: fn(MemberId) -> Cause,
@@ -144,9 +151,18 @@ struct Suspect {
 
 impl Presence {
     pub(in crate::coordinator) fn is_disconnected(&self, group_id: &GroupId, member_id: &MemberId) -> bool {
-        let are_all_connected = self.senders.len() == self.members.len();
-        !are_all_connected
-            && !matches!(self.link_of(group_id, member_id), Some(Link::Open { .. } | Link::Unknown) | None)
+        !self.are_all_connected() && self.link_of(group_id, member_id).is_some_and(Link::is_lost)
+    }
+
+    pub(in crate::coordinator) fn disconnected_members(&self, group_id: &GroupId) -> NameSample {
+        if self.are_all_connected() {
+            return NameSample::default();
+        }
+        self.members_of(group_id).filter(|(_, member)| member.link.is_lost()).map(|(id, _)| id.as_str()).collect()
+    }
+
+    fn are_all_connected(&self) -> bool {
+        self.senders.len() == self.members.len()
     }
 
     /// Whether the member's restarted instance may take its place. A restart of the broker disconnects all members.

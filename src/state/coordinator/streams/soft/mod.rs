@@ -152,6 +152,12 @@ impl SoftMember {
         let reported = || Some((*self.task_offsets.get(task)?, *self.task_end_offsets.get(task)?));
         self.restores.corrections.get(task).copied().or_else(reported)
     }
+
+    /// Returns the offset of a task, and the end offset at the time when the member reported it.
+    pub(super) fn last_report(&self, task: &(SubtopologyId, i32)) -> Option<(i64, i64)> {
+        let (offset, end_offset) = self.progress(task)?;
+        Some((offset, self.restores.lag_at_report(task).map_or(end_offset, |lag| offset.saturating_add(lag))))
+    }
 }
 
 /// A configured topology and the `topics_version` of the metadata image it was computed from.

@@ -23,6 +23,9 @@ const WAIT_INTERVALS_MAX: i64 = 10;
 /// report the offsets of only some. Believing that would move the task back and forth.
 const PROMOTION_INTERVALS: i64 = 2;
 
+/// A client omits an offset that has not changed. After this many task offset intervals, its last report therefore still holds.
+const UNCHANGED_INTERVALS: i64 = 2;
+
 /// The end offset that stands for an unknown one.
 const UNKNOWN_END: i64 = i64::MAX;
 
@@ -60,6 +63,9 @@ pub(in crate::coordinator::streams) struct Restores {
     /// The offset and the end offset of each task for which the assignor must not take the reported ones.
     pub(in crate::coordinator::streams) corrections: BTreeMap<Task, (i64, i64)>,
     unknown_lags: BTreeMap<Task, UnknownLag>,
+    /// The lag of each replica at its last report, unless the report has it, and since when its changelogs have had
+    /// newer records. It is only displayed.
+    report_lags: BTreeMap<Task, (i64, Option<TimestampMs>)>,
     /// The active tasks that have recently been replicas with a known, acceptable lag, and when each was promoted.
     promotions: BTreeMap<Task, TimestampMs>,
 }
@@ -116,6 +122,11 @@ impl Restores {
                 continue;
             };
 
+            let report_lag = self.next_report_lag(seen, &task, lag, config, now);
+            if (Some(report_lag.0), report_lag.1) != (reported, None) {
+                next.report_lags.insert(task.clone(), report_lag);
+            }
+
             // An old offset shows that a replica has caught up, but not that it is behind.
             let is_certain =
                 seen.are_offsets_new || reported.is_some_and(is_too_high) || self.behind.contains(id, partition);
@@ -130,6 +141,29 @@ impl Restores {
             }
         }
         next
+    }
+
+    /// `lag` compares the reported offset with the present end, which the replica may have reached meanwhile.
+    fn next_report_lag(
+        &self,
+        seen: &Observation<'_>,
+        task: &Task,
+        lag: i64,
+        config: &GroupConfig,
+        now: TimestampMs,
+    ) -> (i64, Option<TimestampMs>) {
+        let before = self.report_lags.get(task).copied().or_else(|| Some((seen.reported_lag(task)?, None)));
+        let Some((old_lag, since)) = before.filter(|(old_lag, _)| !seen.are_offsets_new && *old_lag < lag) else {
+            return (lag, None);
+        };
+        let since = since.unwrap_or(now);
+        let has_stood_still =
+            since.plus_ms(UNCHANGED_INTERVALS * i64::from(config.streams_task_offset_interval_ms)) <= now;
+        (if has_stood_still { lag } else { old_lag }, Some(since).filter(|_| !has_stood_still))
+    }
+
+    pub(in crate::coordinator::streams) fn lag_at_report(&self, task: &Task) -> Option<i64> {
+        self.report_lags.get(task).map(|(lag, _)| *lag)
     }
 
     fn recent_promotions(&self, target: &Tasks, config: &GroupConfig, now: TimestampMs) -> BTreeMap<Task, TimestampMs> {

@@ -496,3 +496,29 @@ fn group_settles_if_members_report_late_and_only_changes() {
         assert_eq!(script.streams_group().state(), StreamsGroupState::Stable, "seed {seed}");
     }
 }
+
+#[test]
+fn standby_shows_the_lag_at_its_report_until_it_has_stood_still_for_two_intervals() {
+    let mut script = start(1, &["streams.num.standby.replicas=1", "streams.task.offset.interval.ms=15000"]);
+    let report = ["offsets=0:0:100", "ends=0:0:100"];
+    // A lag of 10 is acceptable.
+    for (options, log_end, shown) in [
+        (&report[..], 102, 2),
+        (&[], 108, 2),
+        (&[], 5_000, 2),
+        (&[], 5_000, 4_900),
+        (&["offsets=0:0:5000", "ends=0:0:5000"], 5_000, 0),
+        (&[], 5_007, 0),
+    ] {
+        let (_, request) = script.request("B", 3, options);
+        let harness = &mut script.harness;
+        harness.coordinator.read_changelog_ends(&mut harness.soft, &harness.env, &request, |_| (0..log_end, log_end));
+        heartbeat(&mut script, "B", options);
+        heartbeat(&mut script, "A", &[]);
+        let harness = &script.harness;
+        let (description, _) = harness.coordinator.explain(&harness.soft, &harness.env, &"g".into(), &[]);
+        let lags: Vec<i64> = description.unwrap().stats.health.restores().map(|restore| restore.lag).collect();
+        assert_eq!(lags, [shown], "at the log end {log_end}");
+        script.command("wait 15000");
+    }
+}
