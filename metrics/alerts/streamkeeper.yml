@@ -103,6 +103,25 @@ groups:
             Run `streamkeeper explain GROUP` for the cause. The age comes from the record's timestamp. Silence this alert
             for a group that never commits, or whose producers set old timestamps.
 
+      - alert: StreamkeeperCrashLoop
+        expr: streamkeeper_group_crash_loop_departures > 0
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} members of {{ $labels.group }} have died or left at the same offset"
+          description: >-
+            Run `streamkeeper explain GROUP`. It names the partition, the offset and the commands that help.
+
+      - alert: StreamkeeperUnreadRecordsDeleted
+        # The gauge ends with the group's next commit, but the loss does not.
+        expr: max_over_time(streamkeeper_group_deleted_unread_offsets[15m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} offsets were deleted before {{ $labels.group }} committed them"
+          description: >-
+            `streamkeeper explain GROUP` names the partitions. Start or speed up the application, or raise the topic's
+            retention. If the group no longer reads the topic, delete its offsets.
+
       - alert: StreamkeeperMembersOverdue
         # A silent member is soon removed, so look for one that keeps recurring.
         expr: count_over_time(last_over_time(streamkeeper_group_overdue_members[1m])[15m:1m]) >= 5

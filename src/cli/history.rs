@@ -27,7 +27,13 @@ pub(super) struct HistoryArguments {
     /// Only the events of this last period, such as 30m or 12h.
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     since: Option<Duration>,
-    /// Only this many of the newest events, at most 10000.
+    /// Only the events that are older than this.
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    until: Option<Duration>,
+    /// Print each event of a series that repeats, in place of one entry with their number.
+    #[arg(long)]
+    expand: bool,
+    /// Only this many of the newest entries, at most 10000.
     #[arg(long, value_name = "N", default_value = "100", value_parser = parse_limit)]
     limit: usize,
     /// The HTTP address of the broker.
@@ -50,10 +56,12 @@ fn parse_limit(text: &str) -> Result<usize, &'static str> {
 }
 
 pub(super) fn run(arguments: &HistoryArguments) -> Result<(), ExplainError> {
-    let HistoryArguments { group, topic, since, limit, http, .. } = arguments;
-    let age = since.map(|age| i64::try_from(age.as_millis()).unwrap_or(i64::MAX).to_string());
+    let HistoryArguments { group, topic, since, until, expand, limit, http, .. } = arguments;
+    let [max_age, min_age] =
+        [since, until].map(|age| age.map(|age| i64::try_from(age.as_millis()).unwrap_or(i64::MAX).to_string()));
     let mut parameters = vec![format!("limit={limit}")];
-    for (name, value) in [("group", group), ("topic", topic), ("max_age_ms", &age)] {
+    parameters.extend(expand.then(|| "expand=true".to_owned()));
+    for (name, value) in [("group", group), ("topic", topic), ("max_age_ms", &max_age), ("min_age_ms", &min_age)] {
         parameters
             .extend(value.as_ref().map(|value| format!("{name}={}", utf8_percent_encode(value, NON_ALPHANUMERIC))));
     }
@@ -67,7 +75,7 @@ pub(super) fn run(arguments: &HistoryArguments) -> Result<(), ExplainError> {
         return Ok(print(printable_json(String::from_utf8_lossy(&body).trim_end()) + "\n")?);
     }
     if has_more {
-        eprintln!("Only the newest {limit} events are shown. Raise --limit for older ones.");
+        eprintln!("Older events are not shown. Raise --limit, or use --until.");
     }
-    Ok(print(events.iter().map(|event| line(event) + "\n").collect::<String>())?)
+    Ok(print(events.iter().map(|entry| line(&entry.event, entry.repeated) + "\n").collect::<String>())?)
 }

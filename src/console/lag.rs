@@ -6,14 +6,21 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
-use streamkeeper_base::types::{Offset, TopicImage, TopicName, TopicPartition};
+use streamkeeper_base::types::{Offset, TimestampMs, TopicImage, TopicName, TopicPartition};
 use streamkeeper_log::{Bounds, PartitionLog};
 use streamkeeper_node::Handle;
+use streamkeeper_node::blocking::run_blocking;
 use streamkeeper_state::coordinator::stats::{GroupStats, Position};
 
 use crate::waits::reasons;
 use crate::waits::records::has_records_from;
+
+/// A healthy member commits a record within this time. It is twice the default commit interval of Kafka Streams.
+pub(crate) const COMMIT_INTERVAL_MAX: Duration = Duration::from_mins(1);
+/// The time in which a record gets from its producer to a consumer that keeps up.
+const IN_FLIGHT_MS: i64 = 5_000;
 
 /// The lag of a group in a partition.
 #[derive(Clone, Copy, Debug, Default)]
@@ -24,6 +31,8 @@ pub struct PartitionLag {
     pub start: i64,
     /// The number of offsets left to read.
     pub lag: i64,
+    /// The number of offsets that have been deleted after the committed one.
+    pub(crate) deleted_count: i64,
 }
 
 impl PartitionLag {
@@ -31,8 +40,14 @@ impl PartitionLag {
     pub fn new(position: &Position, first_read: i64, log: Range<i64>) -> Self {
         let start = position.offset.unwrap_or(first_read).max(log.start);
         let lag = log.end.saturating_sub(start).saturating_sub(position.completed_count).max(0);
-        Self { partition: position.partition, committed: position.offset, start, lag }
+        let deleted_count = position.offset.filter(|_| !position.is_pending).map_or(0, |offset| start - offset);
+        Self { partition: position.partition, committed: position.offset, start, lag, deleted_count }
     }
+}
+
+/// Whether a wall-clock time is within [`COMMIT_INTERVAL_MAX`] of the present.
+pub(crate) fn is_recent(at: TimestampMs, wall: TimestampMs) -> bool {
+    Duration::from_millis(wall.0.abs_diff(at.0)) < COMMIT_INTERVAL_MAX
 }
 
 /// A partition that a group reads, with the current state of its log.
@@ -77,15 +92,23 @@ impl InputPartition {
         self.position.is_pending || self.is_beyond_end() || self.lag().await > 0
     }
 
+    /// Whether the next record from `offset` on should have been committed by now. Either it is older than
+    /// [`COMMIT_INTERVAL_MAX`], or it was already waiting at the last commit. A record that cannot be dated counts as such.
+    pub(crate) async fn is_overdue(&self, offset: Offset, wall: TimestampMs) -> bool {
+        let Some(log) = self.log.clone() else { return false };
+        let Ok(Ok(next)) = run_blocking(move || log.next_records(offset)).await else { return true };
+        let Some(written_at) = next.timestamp else { return next.offset < self.bounds.high_watermark };
+        let was_waiting = self.position.committed_at.is_some_and(|at| written_at.plus_ms(IN_FLIGHT_MS) < at);
+        was_waiting || !is_recent(written_at, wall)
+    }
+
     /// See [`PartitionLag::start`].
     pub(crate) fn start(&self) -> Offset {
         Offset(self.offset_lag().start)
     }
 
-    /// The number of offsets that have been deleted after the committed one.
     pub(crate) fn deleted_count(&self) -> i64 {
-        let committed = self.position.offset.filter(|_| !self.position.is_pending);
-        committed.map_or(0, |offset| self.start().0 - offset)
+        self.offset_lag().deleted_count
     }
 
     /// The number of offsets between the start and the log end, in either direction.

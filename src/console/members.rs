@@ -1,6 +1,23 @@
-//! A group's member, as the fixtures return it.
+//! A group's member as the fixtures return it, and the name of its Kafka Streams instance.
 
 use serde::{Deserialize, Serialize};
+use streamkeeper_base::types::printable::abbreviated;
+
+/// In the client ids of Kafka Streams, this follows the instance's `client.id`.
+pub(crate) const STREAM_THREAD: &str = "-StreamThread-";
+/// The end of a UUID in hexadecimal, as a pattern.
+const UUID_END: &str = "-0000-0000-0000-000000000000";
+const NAME_BYTES_MAX: usize = 128;
+
+/// Names the Kafka Streams instance of a client. The default `client.id` ends with a UUID, which is shortened. A client
+/// other than Kafka Streams gets the name `other`.
+pub(crate) fn instance_name(client_id: &str, other: &str) -> String {
+    let name = client_id.rsplit_once(STREAM_THREAD).map_or(other, |(name, _)| name);
+    let fits = |(byte, pattern): (u8, u8)| if pattern == b'-' { byte == b'-' } else { byte.is_ascii_hexdigit() };
+    let parts = name.len().checked_sub(UUID_END.len()).and_then(|index| name.split_at_checked(index));
+    let name = parts.filter(|(_, end)| end.bytes().zip(UUID_END.bytes()).all(fits)).map_or(name, |(start, _)| start);
+    abbreviated(name, NAME_BYTES_MAX).into_owned()
+}
 
 /// A topic name and partition number.
 pub type PartitionKey = (String, i32);

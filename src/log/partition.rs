@@ -156,6 +156,11 @@ impl PartitionLog {
         self.segments.read().iter().map(|segment| segment.info().bytes).sum()
     }
 
+    /// How often compaction or trimming has replaced segments. Does not wait for a replacement in progress.
+    pub fn rewrite_count(&self) -> u64 {
+        self.replacements.load(Ordering::Acquire)
+    }
+
     /// The memory budget for decompressing this log's batches.
     pub fn memory(&self) -> &Budget {
         &self.shared.memory

@@ -67,6 +67,7 @@ pub struct Query {
     pub group: Option<String>,
     pub topic: Option<String>,
     pub since: Option<TimestampMs>,
+    pub until: Option<TimestampMs>,
     /// Selects only the events that have a [`Requester`].
     pub only_requested: bool,
     /// Leaves out the changes that concern no group or topic, such as those of ACLs, users and broker settings.
@@ -85,7 +86,7 @@ impl Query {
         let is_broker_change = !["group_id", "topic"].iter().any(|field| event.details.contains_key(*field));
         let is_shown =
             if event.by.is_some() { !(self.hides_broker_changes && is_broker_change) } else { !self.only_requested };
-        is_concerned && is_shown
+        is_concerned && is_shown && self.until.is_none_or(|until| event.at_ms <= until)
     }
 
     /// Whether an administrator has changed one of the group's changelog or repartition topics.

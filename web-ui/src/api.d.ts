@@ -37,11 +37,14 @@ export interface Groups {
   lag: number | null;
   worst: HighestLag | null;
   shortage: string | null;
+  hints: string[];
   groups: Listing<GroupRow>;
 }
 
 export interface Group {
-  events: string[];
+  events: Listing<string>;
+  has_older_events: boolean;
+  instance_names: Record<string, string>;
   summary: GroupRow;
   explanation: {
     why: string;
@@ -71,7 +74,11 @@ export interface Group {
 }
 
 export interface Diagnosis {
-  kind: `topology_${'accepted' | 'waiting' | 'rejected'}` | 'partition_mismatch' | `shutdown_${'requested' | 'loop'}`;
+  kind:
+    | 'crash_loop'
+    | `topology_${'accepted' | 'waiting' | 'rejected'}`
+    | 'partition_mismatch'
+    | `shutdown_${'requested' | 'loop'}`;
   title: string;
   summary: string;
   differences: string[];
@@ -92,6 +99,7 @@ export interface Streams {
   members: {
     id: string;
     process_id: string;
+    label: { index: number; name: string };
     instance_id: string | null;
     endpoint: string | null;
     topology_epoch: number;

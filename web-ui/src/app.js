@@ -76,7 +76,7 @@ function toggleTheme() {
 function App() {
   const [{ view, parameters }, setRoute] = useState(route);
   useLayoutEffect(() => addEventListener('hashchange', () => setRoute(route())), []);
-  const features = useLive('features', {}, { isOnce: true }).data;
+  const features = useLive('features').data;
   const tabs = ['Groups', 'Topics', ...(features?.has_registry ? ['Subjects'] : []), 'Server'].map((title) => {
     const name = title.toLowerCase();
     return html`<a href="#/${name}" aria-current=${name === (PARENTS[view] ?? view) ? 'page' : null}>${title}</a>`;
@@ -98,6 +98,7 @@ function App() {
         features=${features}
       />
     </main>
+    <footer class="zone muted">Times are in ${Intl.DateTimeFormat().resolvedOptions().timeZone}.</footer>
   `;
 }
 

@@ -30,9 +30,9 @@ export const card = (title, body, tools) =>
 export const tile = (title, value, note, tone = '') =>
   html`<div class="tile ${tone}"><span>${title}</span><strong>${value}</strong><small>${note}</small></div>`;
 
-/** @param {string} name */
-export function state(name) {
-  const tone = { Stable: 'good', Empty: 'idle', NotReady: 'bad' }[name] ?? 'warn';
+/** @type {(name: string, isTroubled?: boolean) => unknown} */
+export function state(name, isTroubled) {
+  const tone = { Stable: isTroubled ? 'warn' : 'good', Empty: 'idle', NotReady: 'bad' }[name] ?? 'warn';
   return html`<span class="state ${tone}">${name}</span>`;
 }
 

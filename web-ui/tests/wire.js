@@ -61,6 +61,11 @@ export class Wire {
     assert.equal(response.readInt16BE(response.length - 5), 0);
   }
 
+  /** Requests the metadata of a topic without creating it. @param {string} topic */
+  async metadata(topic) {
+    await this.request(3, 9, 'rdkafka', [list([[text(topic), NO_TAGS]]), 0, 0, 0]);
+  }
+
   /** Joins a group, subscribing to one topic. @type {(type: 'consumer' | 'share', group: string, topic: string, member?: string) => Promise<void>} */
   async join(type, group, topic, member = 'member') {
     const [identity, topics] = [[text(group), text(member), int(4, 0), NULL], list([text(topic)])];
@@ -74,10 +79,10 @@ export class Wire {
    * Sends a streams group heartbeat that reports no owned tasks. A heartbeat with a topology joins the group.
    * @param {string} group
    * @param {string} member
-   * @param {{ epoch?: number, topology?: Subtopology[], topologyEpoch?: number, tags?: Record<string, string> }} options
+   * @param {{ epoch?: number, topology?: Subtopology[], topologyEpoch?: number, tags?: Record<string, string>, client?: string }} options
    * @returns {Promise<{ error: number, epoch: number }>}
    */
-  async heartbeat(group, member, { epoch = 0, topology, topologyEpoch = 0, tags }) {
+  async heartbeat(group, member, { epoch = 0, topology, topologyEpoch = 0, tags, client = member }) {
     /** @param {string[]} names */
     const internal = (names) => list(names.map((name) => [text(name), int(4, 0), int(2, 0), list([]), NO_TAGS]));
     const subtopologies = topology?.map(({ sources = [], changelogs = [], writes = [], reads = [] }, id) => [
@@ -85,7 +90,7 @@ export class Wire {
       [list(writes.map(text)), internal(reads), list([]), NO_TAGS],
     ]);
     const clientTags = tags ? list(Object.entries(tags).map((tag) => [tag.map(text), NO_TAGS])) : NULL;
-    const response = await this.request(88, 0, member, [
+    const response = await this.request(88, 0, client, [
       [text(group), text(member), int(4, epoch), int(4, 0), NULL, NULL, int(4, 600000)],
       subtopologies ? [STRUCT, int(4, topologyEpoch), list(subtopologies), NO_TAGS] : NO_STRUCT,
       Array(3).fill(subtopologies ? list([]) : NULL),

@@ -62,6 +62,9 @@ fn push_group_list(out: &mut Lines, list: &GroupList) {
     if let Some(HighestLag { group, topic, partition, lag }) = &list.worst {
         out.push(Style::Plain, &format!("Highest lag: {lag} on {topic}-{partition} in group {group}"));
     }
+    for hint in &list.hints {
+        out.push(Style::Plain, hint);
+    }
     if let Some(low_disk_space) = &list.shortage {
         out.push(Style::Warning, &format!("Records and commits are being rejected: {low_disk_space}"));
     }

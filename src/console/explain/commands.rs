@@ -33,6 +33,18 @@ impl<'a> Commands<'a> {
         command_line(&["configs", "set", "-b", self.bootstrap], &["group", self.group, &setting])
     }
 
+    pub(super) fn consume(&self, topic: &str, partition: i32, from: i64) -> Option<String> {
+        let (partition, from) = (partition.to_string(), from.to_string());
+        let options =
+            ["consume", "--partition", &partition, "--from", &from, "-n", "10", "--json", "-b", self.bootstrap];
+        command_line(&options, &[topic])
+    }
+
+    pub(super) fn reset_offset(&self, topic: &str, partition: i32, offset: i64) -> Option<String> {
+        let (topic, offset) = (format!("--topic={topic}:{partition}"), offset.to_string());
+        command_line(&["groups", "reset-offsets", &topic, "--to-offset", &offset, "-b", self.bootstrap], &[self.group])
+    }
+
     pub(super) fn wait_until_empty(&self, session_timeout_ms: i32) -> Option<String> {
         let session_seconds = u64::try_from(session_timeout_ms / 1000).unwrap_or_default();
         let timeout = format!("{}s", (session_seconds + STOP_SECONDS).min(TIMEOUT_MAX.as_secs()));

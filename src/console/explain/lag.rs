@@ -16,8 +16,11 @@ use streamkeeper_state::coordinator::members::explain::Member;
 use streamkeeper_state::transactions;
 
 use super::format_span;
-use crate::lag::InputPartition;
+use super::messages::assignment_unit;
+use crate::lag::{InputPartition, is_recent};
+use crate::members::{STREAM_THREAD, instance_name};
 use crate::waits::groups::{describe_rebalance, partitions_to_read};
+use crate::waits::reasons::format_list;
 
 /// The number of partitions that are examined.
 const PARTITIONS_MAX: usize = 20;
@@ -32,8 +35,8 @@ const UNASSIGNED: &str = "No member has this partition. The group's offset count
     Keep it if the group may read the topic again, as after a rollback.";
 pub(crate) const NO_MEMBERS: &str = "The group has no members.";
 const STREAMS_COMMIT: &str = "A client with the application's id is past all records, and may still be processing them. \
-    Kafka Streams commits only every commit.interval.ms (30 s by default without exactly-once). Set it to 100 in \
-    tests, or wait for the output records instead.";
+    Kafka Streams commits only every commit.interval.ms (30 s by default without exactly-once).";
+const STREAMS_COMMIT_IN_TESTS: &str = "Set it to 100 in tests, or wait for the output records instead.";
 const NOT_COMMITTED: &str = "A client with the consumer's client.id has fetched all records, and has not committed \
     them. Clients fetch ahead, so the application may be slow or stuck. With enable.auto.commit, it commits what it has \
     taken every auto.commit.interval.ms (5 s by default).";
@@ -42,6 +45,15 @@ const LATEST: &str = "With auto.offset.reset=latest, a consumer skips the record
     first commit, a rebalance can skip records too.";
 const OWNER_LEFT: &str = "The consumer is a static member that has left. It keeps its partitions until it rejoins or its \
     session times out.";
+
+/// Which unread records need a cause.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Scope {
+    /// A wait has timed out on them.
+    All,
+    /// Not those that a healthy member is still working on.
+    Overdue,
+}
 
 /// The reason for a partition's lag.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -74,12 +86,13 @@ impl LagCause {
     }
 }
 
-/// Returns the causes of a group's lag, the one with the most lag first. A share group has none. Only the partitions that
-/// `is_examined` accepts count.
+/// Returns the causes of a group's lag, the one with the most lag first, after any loss of records. A share group has
+/// none. Only the partitions that `is_examined` accepts count.
 pub(crate) async fn causes(
     handle: &Handle,
     connections: &ConnectionRegistry,
     group: &GroupDescription,
+    scope: Scope,
     is_examined: impl Fn(&InputPartition) -> bool,
 ) -> Result<Vec<LagCause>, Unavailable> {
     if group.is_share_group() || super::is_gateway(handle) {
@@ -90,20 +103,29 @@ pub(crate) async fn causes(
     partitions.sort_by_cached_key(|partition| Reverse(partition.distance()));
 
     let overtaken = partitions.iter().filter(|partition| partition.deleted_count() > 0).take(PARTITIONS_MAX);
-    let overtaken: Vec<_> = overtaken.map(|partition| (partition.clone(), Kind::Deleted, None, None)).collect();
-    let mut findings = Vec::new();
-    for partition in partitions.into_iter().take(PARTITIONS_MAX) {
+    let mut findings: Vec<Finding<'_>> =
+        overtaken.map(|partition| Finding { partition, kind: Kind::Deleted, owner: None, fetch: None }).collect();
+    let overtaken_count = findings.len();
+    for partition in partitions.iter().take(PARTITIONS_MAX) {
         if !partition.is_behind().await {
             continue;
         }
         let owner = group.members.iter().find(|member| member.owns(&partition.topic, partition.id.partition));
-        let fetch = owner.and_then(|owner| last_fetch(connections, owner, &partition));
-        let kind = kind_of(group, &partition, owner, fetch);
-        findings.push((partition, kind, owner, fetch));
+        let fetch = owner.and_then(|owner| last_fetch(connections, owner, partition));
+        let mut finding = Finding { partition, kind: Kind::PendingCommit, owner, fetch };
+        if !partition.position.is_pending || group.members.is_empty() {
+            finding.kind = finding.kind_without_pending_commit(group);
+        }
+        findings.extend(if scope == Scope::All {
+            Some(finding)
+        } else {
+            finding.if_overdue(group, handle.wall()).await
+        });
     }
+    let uneven = if scope == Scope::Overdue { uneven_load(group, &findings, &partitions) } else { None };
 
     let mut causes: Vec<LagCause> = Vec::new();
-    for (partition, kind, owner, fetch) in findings.into_iter().chain(overtaken) {
+    for Finding { partition, kind, owner, fetch } in findings {
         if let Some(cause) = causes.iter_mut().find(|cause| cause.kind == kind) {
             cause.has_others = true;
             continue;
@@ -114,8 +136,8 @@ pub(crate) async fn causes(
             Kind::PendingCommit => PENDING_COMMIT.to_owned(),
             Kind::Unassigned => describe_rebalance(handle, group).unwrap_or_else(|| UNASSIGNED.to_owned()),
             Kind::OwnerLeft => OWNER_LEFT.to_owned(),
-            Kind::OpenTransaction => open_transaction(handle, &partition).await?,
-            Kind::NotFetched => not_fetched(&partition, fetch, handle.now()),
+            Kind::OpenTransaction => open_transaction(handle, partition).await?,
+            Kind::NotFetched => not_fetched(partition, fetch, handle.now()),
             Kind::Deleted => format!(
                 "The log starts {} after the committed offset, so those records were deleted before the group committed \
                  them. A consumer that resumes there falls back to auto.offset.reset.",
@@ -123,35 +145,102 @@ pub(crate) async fn causes(
             ),
             Kind::NotCommitted => {
                 let is_streams = owner.is_some_and(|owner| is_kafka_streams(group, owner));
-                let cause = if is_streams { STREAMS_COMMIT } else { NOT_COMMITTED };
-                if partition.position.offset.is_none() { format!("{cause} {LATEST}") } else { cause.to_owned() }
+                let mut sentences = vec![if is_streams { STREAMS_COMMIT } else { NOT_COMMITTED }];
+                sentences.extend((is_streams && scope == Scope::All).then_some(STREAMS_COMMIT_IN_TESTS));
+                sentences.extend(partition.position.offset.is_none().then_some(LATEST));
+                sentences.join(" ")
             }
         };
-        causes.push(LagCause { partition, text, has_others: false, kind });
+        causes.push(LagCause { partition: partition.clone(), text, has_others: false, kind });
+    }
+    if let Some(cause) = uneven {
+        causes.insert(overtaken_count.min(1), cause);
     }
     Ok(causes)
 }
 
-fn kind_of(
-    group: &GroupDescription,
-    partition: &InputPartition,
-    owner: Option<&Member>,
+/// A partition with lag.
+#[derive(Clone, Copy)]
+struct Finding<'a> {
+    partition: &'a InputPartition,
+    kind: Kind,
+    owner: Option<&'a Member>,
     fetch: Option<PartitionFetch>,
-) -> Kind {
-    let bounds = partition.bounds;
-    // A consumer that has not reached the transaction, or that reads beyond it, is not waiting for it.
-    let position = fetch.map_or_else(|| partition.start(), |fetch| fetch.offset);
-    let is_held_back = bounds.last_stable_offset < bounds.high_watermark && position == bounds.last_stable_offset;
-    match owner {
-        _ if partition.position.is_pending && !group.members.is_empty() => Kind::PendingCommit,
-        _ if partition.is_beyond_end() => Kind::BeyondEnd,
-        None if group.members.is_empty() => Kind::NoMembers,
-        None => Kind::Unassigned,
-        Some(owner) if owner.has_left() => Kind::OwnerLeft,
-        Some(_) if is_held_back => Kind::OpenTransaction,
-        Some(_) if position < bounds.high_watermark => Kind::NotFetched,
-        Some(_) => Kind::NotCommitted,
+}
+
+impl Finding<'_> {
+    fn kind_without_pending_commit(&self, group: &GroupDescription) -> Kind {
+        let bounds = self.partition.bounds;
+        // A consumer that has not reached the transaction, or that reads beyond it, is not waiting for it.
+        let position = self.fetch.map_or_else(|| self.partition.start(), |fetch| fetch.offset);
+        let is_held_back = bounds.last_stable_offset < bounds.high_watermark && position == bounds.last_stable_offset;
+        match self.owner {
+            _ if self.partition.is_beyond_end() => Kind::BeyondEnd,
+            None if group.members.is_empty() => Kind::NoMembers,
+            None => Kind::Unassigned,
+            Some(owner) if owner.has_left() => Kind::OwnerLeft,
+            Some(_) if is_held_back => Kind::OpenTransaction,
+            Some(_) if position < bounds.high_watermark => Kind::NotFetched,
+            Some(_) => Kind::NotCommitted,
+        }
     }
+
+    /// Returns `None` if the owner is merely working on the records. A busy application nearly always has an open
+    /// transaction, which is therefore a cause only if it lasts.
+    async fn if_overdue(mut self, group: &GroupDescription, wall: TimestampMs) -> Option<Self> {
+        let partition = self.partition;
+        if self.kind == Kind::PendingCommit && partition.position.committed_at.is_some_and(|at| is_recent(at, wall)) {
+            self.kind = self.kind_without_pending_commit(group);
+        }
+        if self.kind == Kind::OpenTransaction && !partition.is_overdue(partition.bounds.last_stable_offset, wall).await
+        {
+            self.kind = Kind::NotCommitted;
+        }
+        let is_at_work = matches!(self.kind, Kind::PendingCommit | Kind::NotCommitted)
+            || (self.kind == Kind::NotFetched && self.fetch.is_some());
+        (!is_at_work || partition.is_overdue(partition.start(), wall).await).then_some(self)
+    }
+}
+
+/// Names the instance with the most overdue records, if it has more than twice the average lag of the others.
+fn uneven_load(group: &GroupDescription, findings: &[Finding<'_>], all: &[InputPartition]) -> Option<LagCause> {
+    let processes = group.streams().into_iter().flat_map(|streams| &streams.members);
+    let processes: BTreeMap<&str, &str> =
+        processes.map(|it| (it.id.as_str(), it.metadata.process_id.as_str())).collect();
+    let instance_of = |member: &'_ Member| processes.get(member.id.as_str()).copied().unwrap_or(&member.id).to_owned();
+    let instances: BTreeSet<String> = group.members.iter().map(instance_of).collect();
+    let other_count = u64::try_from(instances.len()).ok()?.checked_sub(1).filter(|count| *count > 0)?;
+
+    let mut by_instance = BTreeMap::<String, Vec<&Finding<'_>>>::new();
+    let is_slow = |it: &&Finding<'_>| it.fetch.is_some() && matches!(it.kind, Kind::NotFetched | Kind::NotCommitted);
+    for finding in findings.iter().filter(is_slow) {
+        by_instance.entry(instance_of(finding.owner?)).or_default().push(finding);
+    }
+    let lag_of =
+        |findings: &[&Finding<'_>]| findings.iter().map(|it| it.partition.distance()).fold(0, u64::saturating_add);
+    let hot = by_instance.into_values().max_by_key(|findings| lag_of(findings))?;
+    let total = all.iter().filter(|it| !it.is_beyond_end()).map(InputPartition::distance).fold(0, u64::saturating_add);
+    if lag_of(&hot) <= (total.saturating_sub(lag_of(&hot)) / other_count).saturating_mul(2) {
+        return None;
+    }
+
+    let describe = |Finding { partition: input @ InputPartition { topic, id, .. }, .. }: &&Finding<'_>| {
+        let mut subtopologies = group.streams().into_iter().flat_map(|streams| &streams.subtopologies);
+        match subtopologies.find(|subtopology| subtopology.inputs().any(|name| name == topic)) {
+            Some(subtopology) => format!("{}_{} ({})", subtopology.subtopology_id, id.partition, input.distance()),
+            None => format!("{topic}-{} ({})", id.partition, input.distance()),
+        }
+    };
+    let Finding { partition, kind, owner, .. } = **hot.first()?;
+    let owner = owner?;
+    let name = if group.streams().is_some() {
+        format!("Instance {}", instance_name(&owner.client_id, &owner.id))
+    } else {
+        format!("Client {}", owner.client_id)
+    };
+    let work = format_list(assignment_unit(&group.stats), &hot.iter().map(describe).collect::<Vec<_>>());
+    let text = format!("{name} on {} has {} of the group's lag of {total}, in {work}.", owner.host(), lag_of(&hot));
+    Some(LagCause { partition: partition.clone(), text, has_others: hot.len() > 1, kind })
 }
 
 /// The furthest fetch of the connections that have the owner's client id and host.
@@ -198,13 +287,15 @@ async fn open_transaction(
         }
     }
     let Some((started, id)) = by_start.pop_first() else { return Ok(OPEN_TRANSACTION.to_owned()) };
+    let advice =
+        if is_recent(started, handle.wall()) { "" } else { " `streamkeeper transactions` describes or aborts it." };
     Ok(format!(
-        "{OPEN_TRANSACTION} Its transactional id is {}, and it started {} ago. `streamkeeper transactions` describes or aborts it.",
+        "{OPEN_TRANSACTION} Its transactional id is {}, and it started {} ago.{advice}",
         shortened(id.to_string()),
         format_span(started, handle.wall())
     ))
 }
 
 fn is_kafka_streams(group: &GroupDescription, member: &Member) -> bool {
-    group.streams().is_some() || member.client_id.contains("-StreamThread-")
+    group.streams().is_some() || member.client_id.contains(STREAM_THREAD)
 }

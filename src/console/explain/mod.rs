@@ -55,7 +55,7 @@ pub struct Explanation {
     /// Problems that the state does not show, the gravest first.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
     pub warnings: Vec<String>,
-    /// The topology changes and the shutdown request of a streams group, with the steps that resolve them.
+    /// A crash loop, and the topology changes and the shutdown request of a streams group, with the steps that resolve them.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
     pub(crate) diagnoses: Vec<Diagnosis>,
     /// What the group or its members are waiting for. Each entry completes the phrase "Waiting for".

@@ -29,20 +29,21 @@ pub enum ExplainError {
 
 /// Looks up a group and explains it.
 pub async fn explain(call: &Call<'_>, running: &Running, group: &str) -> Result<Explanation, ExplainError> {
-    let handle = &running.handle;
-    let connections = &call.context.ui.connections;
-    let Some(mut description) = query_group(handle, group).await? else {
-        let similar_group = nearest_group(handle, group).await?;
-        let message = with_suggestion(unknown_group(handle, group), similar_group.as_deref());
-        let hints = absence_hints(handle, connections, group).join(" ");
-        return Err(ExplainError::UnknownGroup(if hints.is_empty() { message } else { format!("{message}. {hints}") }));
-    };
+    let mut description = find(call, &running.handle, group).await?;
     let mut explanation = of(call, running, &mut description).await?;
-    add_changes(handle, &mut explanation).await;
-    if explanation.members.is_empty() {
-        explanation.warnings.extend(warnings::absent_consumer_hints(&connections.lookups.all(), &handle.image()));
-    }
+    add_changes(&running.handle, &mut explanation).await;
     Ok(explanation)
+}
+
+/// Looks up a group. The error for an unknown one has hints.
+pub(crate) async fn find(call: &Call<'_>, handle: &Handle, group: &str) -> Result<GroupDescription, ExplainError> {
+    if let Some(description) = query_group(handle, group).await? {
+        return Ok(description);
+    }
+    let similar_group = nearest_group(handle, group).await?;
+    let message = with_suggestion(unknown_group(handle, group), similar_group.as_deref());
+    let hints = absence_hints(handle, &call.context.ui.connections, group).join(" ");
+    Err(ExplainError::UnknownGroup(if hints.is_empty() { message } else { format!("{message}. {hints}") }))
 }
 
 /// Explains a group that exists, without its history.
@@ -52,21 +53,23 @@ pub(crate) async fn of(
     group: &mut GroupDescription,
 ) -> Result<Explanation, Unavailable> {
     let (handle, ui) = (&running.handle, &call.context.ui);
-    lookups::attribute_missing_topics(&mut group.stats.findings, &ui.connections.lookups.all(), &handle.image());
+    let (lookups, image) = (ui.connections.lookups.all(), handle.image());
+    let sample = ui.sampler.latest();
+    let sampled = sample.as_ref().and_then(|sample| sample.group(group.id()));
+    lookups::attribute_missing_topics(&mut group.stats.findings, &lookups, &image);
+    group.stats.findings.crash_loops.retain(|stall| !sampled.is_some_and(|sampled| sampled.has_skipped(stall)));
     let mut explanation = messages::explanation(group, handle.now(), handle.wall());
 
     let rise = ui.sampler.history().lag_rise(group.id());
     explanation.warnings = warnings::obstacles(handle, &ui.connections, group);
     explanation.warnings.extend(warnings::symptoms(group, rise));
-    explanation.diagnoses = diagnoses::of(group, &Commands::new(call, running, group.id()), handle.now());
+    explanation.diagnoses = diagnoses::of(group, &Commands::new(call, running, group.id()), &image, handle.now());
     // The records before a consumer's first fetch are no lag, as in the metrics.
-    let sample = ui.sampler.latest();
-    let sampled = sample.as_ref().and_then(|sample| sample.group(group.id()));
     let has_unskipped_records = |InputPartition { id, position, bounds, .. }: &InputPartition| {
         let first_read = sampled.filter(|_| position.offset.is_none()).and_then(|sampled| sampled.first_read(*id));
         first_read.is_none_or(|offset| offset < bounds.high_watermark.0)
     };
-    let lag_causes = lag::causes(handle, &ui.connections, group, has_unskipped_records).await?;
+    let lag_causes = lag::causes(handle, &ui.connections, group, lag::Scope::Overdue, has_unskipped_records).await?;
     explanation.lag = lag_causes.iter().map(lag::LagCause::line).collect();
 
     let waits = explanation.waits.iter().map(|wait| format!("Waiting for {wait}"));
@@ -74,6 +77,9 @@ pub(crate) async fn of(
     let lag_texts = lag_causes.into_iter().map(|cause| cause.text);
     let mut causes = explanation.warnings.iter().cloned().chain(waits).chain(rejected_join).chain(lag_texts);
     explanation.headline = causes.next().map(|cause| first_sentence(&cause).to_owned());
+    if group.members.is_empty() {
+        explanation.warnings.extend(warnings::absent_consumer_hints(&lookups, &image));
+    }
     Ok(explanation)
 }
 
@@ -85,7 +91,7 @@ fn first_sentence(text: &str) -> &str {
 pub(crate) async fn add_changes(handle: &Handle, explanation: &mut Explanation) {
     let group = Some(explanation.group.clone());
     match history::read(handle, Query { group, only_requested: true, limit: CHANGES_MAX, ..Query::default() }).await {
-        Ok(events) => explanation.changes = events.iter().rev().map(history::line).collect(),
+        Ok(events) => explanation.changes = events.iter().rev().map(|event| history::line(event, None)).collect(),
         Err(reason) => explanation.warnings.push(format!("Changes are not shown, because {reason}.")),
     }
 }

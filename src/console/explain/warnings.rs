@@ -13,10 +13,12 @@ use streamkeeper_broker::lookups::Lookup;
 use streamkeeper_node::Handle;
 use streamkeeper_state::coordinator::GroupDescription;
 use streamkeeper_state::coordinator::members::explain::Member;
+use streamkeeper_state::coordinator::members::findings::NameSample;
 use streamkeeper_state::coordinator::stats::GroupStats;
 use streamkeeper_state::coordinator::streams::explain::StreamsDetails;
 use streamkeeper_state::coordinator::streams::tasks::Role;
 
+use super::diagnoses::crash_loop;
 use super::messages::assignment_unit;
 use super::{format_span, nearest_topic, tags, with_suggestion};
 use crate::sampler::LagRise;
@@ -30,6 +32,7 @@ pub(crate) fn obstacles(handle: &Handle, connections: &ConnectionRegistry, group
     let image = handle.image();
     let mut warnings = Vec::from_iter(about_disk(handle));
     warnings.extend(about_topics(stats, &image));
+    warnings.extend(crash_loop::warning(stats, &image));
     if stats.findings.has_pending_dead_letters
         && let Some(cause) = handle.dead_letter_failure(&stats.id)
     {
@@ -40,6 +43,7 @@ pub(crate) fn obstacles(handle: &Handle, connections: &ConnectionRegistry, group
         let (members, unit) = (pluralize(count, "member"), assignment_unit(stats));
         warnings.push(format!("{members} missed heartbeats. A silent member keeps its {unit}s until it is removed."));
     }
+    warnings.extend(disconnected_members(stats));
     warnings.extend(about_hindrances(handle, connections, &stats.id, &group.members));
     warnings.extend(about_restores(stats));
     warnings.extend(group.streams().and_then(|streams| about_uneven_sources(streams, &image)));
@@ -153,9 +157,14 @@ fn about_topics(stats: &GroupStats, image: &MetadataImage) -> Vec<String> {
     warnings
 }
 
-/// Returns hints for a group that has no members or does not exist. Each hint names a connected client that requests a
-/// missing topic, because that client may be one of the group's consumers.
+/// Returns hints for a group that has no members or does not exist. Any of the clients may be one of its consumers.
 pub(crate) fn absent_consumer_hints(lookups: &[Arc<Lookup>], image: &MetadataImage) -> Vec<String> {
+    let hints = about_blocked_clients(lookups, image).into_iter();
+    hints.map(|hint| format!("{hint} The client may be unrelated to this group.")).collect()
+}
+
+/// Names the connected clients that request a missing topic, and may therefore be unable to join a group.
+pub(crate) fn about_blocked_clients(lookups: &[Arc<Lookup>], image: &MetadataImage) -> Vec<String> {
     let mut missing = BTreeSet::new();
     for lookup in lookups.iter().filter(|lookup| lookup.prevents_join()) {
         if let Some(topic) = lookup.missing(image).next() {
@@ -168,22 +177,27 @@ pub(crate) fn absent_consumer_hints(lookups: &[Arc<Lookup>], image: &MetadataIma
         let host = host.trim_start_matches('/');
         let text = format!("Client {client_id} on {host} requests topic {}, which does not exist", display_name(topic));
         let text = with_suggestion(text, nearest_topic(image, topic).as_deref());
-        hints.push(format!(
-            "{text}. A missing topic can prevent a consumer from joining its group. The client may be \
-             unrelated to this group."
-        ));
+        hints.push(format!("{text}. A missing topic can prevent a consumer from joining its group."));
     }
     hints
 }
 
-fn idle_members(stats: &GroupStats) -> Option<String> {
-    let idle = &stats.findings.idle_members;
-    let subject = match idle.count {
-        0 => return None,
-        1 => format!("Member {} is", idle.listed()),
-        _ => format!("Members {} are", idle.listed()),
-    };
+/// Starts a sentence about some members, if there are any.
+fn subject(members: &NameSample) -> Option<String> {
+    match members.count {
+        0 => None,
+        1 => Some(format!("Member {} is", members.listed())),
+        _ => Some(format!("Members {} are", members.listed())),
+    }
+}
 
+fn disconnected_members(stats: &GroupStats) -> Option<String> {
+    let (subject, unit) = (subject(&stats.findings.disconnected_members)?, assignment_unit(stats));
+    Some(format!("{subject} disconnected. A member keeps its {unit}s until it is removed."))
+}
+
+fn idle_members(stats: &GroupStats) -> Option<String> {
+    let subject = subject(&stats.findings.idle_members)?;
     let unit = assignment_unit(stats);
     let assigned_count = stats.findings.assigned_count;
     let member_count = stats.membership.member_count;

@@ -65,6 +65,16 @@ families! {
         "Time for which a group has been neither stable nor empty";
     OVERDUE_MEMBERS: gauge["group", "protocol"] = "streamkeeper_group_overdue_members",
         "Members that have missed their recent heartbeats; absent if there are none";
+    CRASH_LOOP: gauge["group", "protocol"] = "streamkeeper_group_crash_loop_departures",
+        "Successive owners of a partition that died or left at one committed offset; absent without a crash loop";
+    DELETED_UNREAD: gauge["group", "protocol"] = "streamkeeper_group_deleted_unread_offsets",
+        "Offsets that were deleted before the group committed them; absent if there are none";
+    REMOVED_MEMBERS: counter["group", "protocol"] = "streamkeeper_group_removed_members_total",
+        "Members that were removed without having asked to leave";
+    TASK_MOVES: counter["group"] = "streamkeeper_streams_group_task_moves_total",
+        "Active tasks that members have received, including the first assignment";
+    INSTANCE_LAG: gauge["client", "group", "host"] = "streamkeeper_group_instance_lag",
+        "Lag in the partitions of a client id on a host; the threads of a Kafka Streams instance are one client";
     NOT_READY: gauge["group", "reason"] = "streamkeeper_streams_group_not_ready_seconds",
         "Time for which a streams group has not been ready, by reason";
     STALE_MEMBERS: gauge["group"] = "streamkeeper_streams_group_stale_members",
@@ -90,6 +100,7 @@ families! {
         "Partitions with an error in a Fetch response";
     LOG_SIZE: gauge["partition", "topic"] = "kafka_log_log_size", "Bytes of record batches in a partition";
     BROKER_INFO: gauge["id"] = "kafka_broker_info", "Always 1; the label holds the node id";
+    BROKERS: gauge = "kafka_brokers", "Always 1";
     PARTITION_COUNT: gauge = "kafka_server_replicamanager_partitioncount", "Partitions of all topics";
     LEADER_COUNT: gauge = "kafka_server_replicamanager_leadercount",
         "Partitions that the broker leads, which is all of them";
@@ -97,6 +108,11 @@ families! {
     ACTIVE_CONTROLLERS: gauge = "kafka_controller_kafkacontroller_activecontrollercount", "Always 1";
     OFFLINE_COUNT: gauge = "kafka_controller_kafkacontroller_offlinepartitionscount", "Always 0";
     UNCLEAN_ELECTIONS: counter = "kafka_controller_controllerstats_uncleanleaderelections_total", "Always 0";
+    FENCED_BROKERS: gauge = "kafka_controller_kafkacontroller_fencedbrokercount", "Always 0";
+    OFFLINE_REPLICAS: gauge = "kafka_server_replicamanager_offlinereplicacount", "Always 0";
+    ISR_SHRINKS: counter = "kafka_server_replicamanager_isrshrinks_total", "Always 0";
+    ISR_EXPANDS: counter = "kafka_server_replicamanager_isrexpands_total", "Always 0";
+    FAILED_ISR_UPDATES: counter = "kafka_server_replicamanager_failedisrupdates_total", "Always 0";
     REPLICAS_COUNT: gauge["topic"] = "kafka_cluster_partition_replicascount", "Replicas in a topic: one per partition";
     AT_MIN_ISR: gauge["topic"] = "kafka_cluster_partition_atminisr",
         "Partitions that have no in-sync replica to spare, which is all of them";

@@ -66,7 +66,7 @@ pub static ROUTES: &[Route] = &[
         ]),
     Route::get("/history", Access::Authenticated, Async(|call| history::list(call).boxed()))
         .summary("listEvents", "Lists the newest events: who changed what, and what happened in the groups.")
-        .parameters(&[&history::GROUP, &history::TOPIC, &history::AGE, &history::LIMIT])
+        .parameters(&[&history::GROUP, &history::TOPIC, &history::AGE, &history::MIN_AGE, &history::LIMIT, &history::EXPAND])
         .responses(&[
             json(200, "EventList", "The events."),
             error(400, "A parameter is invalid, or this is a gateway."),
@@ -142,6 +142,7 @@ pub static ROUTES: &[Route] = &[
         &listing::SKIP,
         &listing::LIMIT,
         &ui::group::SORT,
+        &ui::group::SKIP_EVENTS,
     ]),
     Route::get("/api/topics", UI_BROKER, Async(|call| cached(call, ui::topics::list(call)).boxed())).parameters(&[
         &listing::SEARCH,

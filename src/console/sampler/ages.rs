@@ -1,7 +1,7 @@
 //! Lag in time: the age of each group's oldest unread record.
 //!
-//! The timestamp at a position is read from the log once, and cached for as long as a group lags at that position. Each
-//! sample reads for a limited time. The positions that have stood still the longest go first.
+//! The timestamp at a position is read from the log once, and cached until no group lags there or the log is compacted.
+//! Each sample reads for a limited time. The positions that have stood still the longest go first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -37,6 +37,7 @@ pub(super) struct Unread {
     key: Key,
     end: Offset,
     last_stable: Offset,
+    rewrite_count: u64,
 }
 
 /// What is known about the records from a position on.
@@ -45,6 +46,8 @@ struct Entry {
     next: NextRecords,
     /// The last stable offset before the read. Records from there on may still be aborted.
     last_stable: Offset,
+    /// The log's rewrite count before the read.
+    rewrite_count: u64,
     /// The number of the sample since which the entry has waited for a read.
     waits_since: u64,
 }
@@ -66,7 +69,8 @@ impl Unread {
                 let Some(log) = topic.log(position.partition) else { continue };
                 let partition = TopicPartition { topic_id: topic.id, partition: position.partition };
                 let key = (partition, Offset(position.start));
-                lagging.push((position.lag, Self { key, end: Offset(log.end), last_stable: Offset(log.last_stable) }));
+                let (end, last_stable) = (Offset(log.end), Offset(log.last_stable));
+                lagging.push((position.lag, Self { key, end, last_stable, rewrite_count: log.rewrite_count }));
             }
         }
         lagging.sort_unstable_by_key(|(lag, _)| std::cmp::Reverse(*lag));
@@ -119,9 +123,11 @@ impl Ages {
         for positions in unread {
             highest_lags.extend(positions.first().map(|position| position.key));
             for position in positions {
-                let entry = known.get(&position.key).copied().unwrap_or(Entry {
+                let entry = known.get(&position.key).filter(|entry| entry.rewrite_count == position.rewrite_count);
+                let entry = entry.copied().unwrap_or(Entry {
                     next: NextRecords { offset: position.key.1, timestamp: None },
                     last_stable: position.last_stable,
+                    rewrite_count: position.rewrite_count,
                     waits_since: self.sample_number,
                 });
                 if self.entries.insert(position.key, entry).is_none() && entry.needs_read(position) {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use streamkeeper_base::config::Config;
 use streamkeeper_log::Traffic;
+use streamkeeper_state::coordinator::GroupType;
 
 use super::sample::{GroupSample, TopicLag};
 use super::{Sample, Sampler};
@@ -39,6 +40,15 @@ fn add_group_lag_metrics(out: &mut Exposition, sample: &Sample) {
     series.add_unlabelled(sample.groups.iter().filter_map(max_lag).max().unwrap_or(0));
     by_group(series, sample, max_lag);
     by_group(out.family(sampled::LAG_SECONDS), sample, |group| group.lag_ms.map(seconds));
+    by_group(out.family(sampled::DELETED_UNREAD), sample, |group| Some(group.deleted_count()).filter(|it| *it > 0));
+    let departures = |group: &GroupSample| group.stats.findings.crash_loops.iter().map(|it| it.departure_count).max();
+    by_group(out.family(sampled::CRASH_LOOP), sample, departures);
+    let mut series = out.family(sampled::INSTANCE_LAG);
+    for group in &sample.groups {
+        for ((client, host), lag) in &group.instance_lags {
+            series.add(&[client, &group.stats.id, host], lag);
+        }
+    }
 }
 
 fn add_broker_metrics(out: &mut Exposition, sample: &Sample) {
@@ -48,10 +58,16 @@ fn add_broker_metrics(out: &mut Exposition, sample: &Sample) {
         (sampled::OPEN_TRANSACTIONS, sample.open_transaction_count),
         (sampled::PARTITION_COUNT, partition_count(sample)),
         (sampled::LEADER_COUNT, partition_count(sample)),
+        (sampled::BROKERS, 1),
         (sampled::ACTIVE_CONTROLLERS, 1),
         (sampled::UNDER_REPLICATED_COUNT, 0),
         (sampled::OFFLINE_COUNT, 0),
         (sampled::UNCLEAN_ELECTIONS, 0),
+        (sampled::FENCED_BROKERS, 0),
+        (sampled::OFFLINE_REPLICAS, 0),
+        (sampled::ISR_SHRINKS, 0),
+        (sampled::ISR_EXPANDS, 0),
+        (sampled::FAILED_ISR_UPDATES, 0),
     ] {
         out.family(family).add_unlabelled(value);
     }
@@ -61,6 +77,7 @@ fn add_group_metrics(out: &mut Exposition, sample: &Sample) {
     by_group(out.family(sampled::UNSTABLE), sample, |group| group.stats.unstable_ms.map(seconds));
     let overdue = |group: &GroupSample| Some(group.stats.findings.overdue_count).filter(|count| *count > 0);
     by_group(out.family(sampled::OVERDUE_MEMBERS), sample, overdue);
+    by_group(out.family(sampled::REMOVED_MEMBERS), sample, |group| Some(group.stats.totals.removed_members));
     by_topic(out.family(sampled::TOPIC_LAG), sample, |topic| Some(topic.lag));
     by_topic(out.family(sampled::TOPIC_OFFSETS), sample, |topic| {
         (topic.committed_count > 0).then_some(topic.offset_sum)
@@ -82,6 +99,11 @@ fn add_streams_metrics(out: &mut Exposition, sample: &Sample) {
     let mut series = out.family(sampled::STALE_MEMBERS);
     for GroupSample { stats, .. } in sample.groups.iter().filter(|group| group.stats.health.stale_member_count > 0) {
         series.add(&[&stats.id], stats.health.stale_member_count);
+    }
+    let mut series = out.family(sampled::TASK_MOVES);
+    for GroupSample { stats, .. } in sample.groups.iter().filter(|it| it.stats.label.group_type() == GroupType::Streams)
+    {
+        series.add(&[&stats.id], stats.totals.task_moves);
     }
     let mut series = out.family(sampled::RESTORE_LAG);
     for GroupSample { stats, .. } in &sample.groups {

@@ -10,6 +10,7 @@ use streamkeeper_base::types::{CollectMap, GroupId, TopicName};
 use streamkeeper_node::metrics::Metrics;
 
 use super::sample::{GroupSample, Sample};
+use crate::lag::COMMIT_INTERVAL_MAX;
 
 /// The interval between two data points.
 pub(crate) const STEP: Duration = Duration::from_secs(5);
@@ -72,10 +73,7 @@ impl SampleHistory {
         update_all(&mut self.groups, groups, |history, (group, lag)| history.record(step, group, lag));
 
         let topics = sample.topics.iter().map(|(name, topic)| (name.clone(), topic));
-        update_all(&mut self.topics, topics, |rate, topic| {
-            let end_offset_sum = topic.partitions.iter().map(|log| log.end as f64).sum();
-            rate.record(step, end_offset_sum, elapsed);
-        });
+        update_all(&mut self.topics, topics, |rate, topic| rate.record(step, topic.traffic.records_in as f64, elapsed));
 
         update_all(&mut self.server, metrics.totals(), |rate, total| rate.record(step, total, elapsed));
     }
@@ -125,6 +123,8 @@ impl GroupHistory {
         self.lag.record(step, total_lag as f64);
         let has_changed = self.lag.0.len() > 1;
         self.rise = if has_changed { LagRise::detect(&self.lag.values(step)) } else { None };
+        // The lag of healthy members rises until their first commit.
+        self.rise.take_if(|rise| group.stats.membership.member_count > 0 && rise.over < COMMIT_INTERVAL_MAX);
 
         let mut lags = Vec::new();
         for topic in &group.topics {

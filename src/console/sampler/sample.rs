@@ -10,12 +10,14 @@ use streamkeeper_broker::{ConnectionRegistry, lookups};
 use streamkeeper_log::{Logs, Traffic};
 use streamkeeper_node::{Call, Handle, Unavailable};
 use streamkeeper_platform::budget::in_place;
+use streamkeeper_state::coordinator::members::departures::Stall;
 use streamkeeper_state::coordinator::stats::{GroupStats, InputTopic, Position};
 use tokio::time::Instant;
 
 use super::ages::{self, Ages, Unread};
 use super::starts::{FirstFetches, KeptStarts, Starts};
 use crate::lag::PartitionLag;
+use crate::members::instance_name;
 
 /// The cost of sampling one log, relative to sampling one committed offset.
 const PARTITION_WEIGHT: usize = 5;
@@ -51,6 +53,8 @@ pub(crate) struct GroupSample {
     pub(crate) topics: Vec<TopicLag>,
     /// The age of the oldest unread record, or 0 if there is none. `None` if it is unknown.
     pub(crate) lag_ms: Option<i64>,
+    /// The lag in the partitions of each client and host. The threads of a Kafka Streams instance are one client.
+    pub(super) instance_lags: BTreeMap<(String, String), i64>,
     /// Where the group starts in the partitions without a committed offset.
     pub(super) starts: Starts,
     /// When the group's current `NotReady` reason was first observed.
@@ -66,6 +70,8 @@ pub(crate) struct TopicLag {
     pub(crate) lag: i64,
     /// The number of partitions whose committed offset is beyond the log end.
     pub(crate) beyond_end_count: usize,
+    /// See [`GroupSample::deleted_count`].
+    deleted_count: i64,
     /// The partition with the highest lag. On a tie, the first one.
     pub(crate) most_lagging: PartitionLag,
     /// Empty if the group exceeds `metrics.max.series` and was not viewed recently.
@@ -93,6 +99,8 @@ pub(crate) struct LogSample {
     pub(crate) end: i64,
     pub(super) last_stable: i64,
     pub(super) bytes: u64,
+    #[serde(skip)]
+    pub(super) rewrite_count: u64,
 }
 
 impl Sample {
@@ -143,6 +151,7 @@ impl Sample {
                 let previous = previous_sample.and_then(|previous| previous.group(&stats.id));
                 let known_starts = first_fetches.starts_of(&stats, previous.map(|it| &it.starts), image, sample.now);
                 let mut group = GroupSample::of(stats, known_starts, &sample.topics, handle.logs(), sample.now);
+                group.instance_lags = group.lag_by_instance(&sample.topics);
                 group.stats.inputs.iter_mut().for_each(|input| input.positions = Vec::new());
 
                 let positions = Unread::of(&group, &sample.topics, 1 + positions_left);
@@ -201,6 +210,7 @@ impl GroupSample {
             stats,
             topics: Vec::new(),
             lag_ms: None,
+            instance_lags: BTreeMap::new(),
             starts: known_starts,
             not_ready_since: now,
             has_partition_series: false,
@@ -208,7 +218,38 @@ impl GroupSample {
         let inputs = group.stats.inputs.iter();
         group.topics =
             inputs.filter_map(|input| group.topic_lag(input, topics.get(&input.topic.name)?, logs)).collect();
+        let mut loops = std::mem::take(&mut group.stats.findings.crash_loops);
+        loops.retain(|stall| !group.has_skipped(stall));
+        group.stats.findings.crash_loops = loops;
         group
+    }
+
+    fn lag_by_instance(&self, topics: &BTreeMap<TopicName, TopicSample>) -> BTreeMap<(String, String), i64> {
+        let mut by_client = BTreeMap::<(&str, &str), i64>::new();
+        for InputTopic { topic, positions } in &self.stats.inputs {
+            let Some(logs) = topics.get(&topic.name) else { continue };
+            let owned = positions.iter().filter_map(|it| Some((it.owner.as_ref()?, self.partition_lag(logs, it)?)));
+            for (owner, PartitionLag { lag, .. }) in owned {
+                *by_client.entry((&owner.client_id, &owner.client_host)).or_default() += lag;
+            }
+        }
+        let mut lags = BTreeMap::new();
+        for ((client_id, host), lag) in by_client {
+            *lags.entry((instance_name(client_id, client_id), host.trim_start_matches('/').to_owned())).or_default() +=
+                lag;
+        }
+        lags
+    }
+
+    /// Whether the partition's owner has started after the records at which its predecessors went away.
+    pub(crate) fn has_skipped(&self, stall: &Stall) -> bool {
+        stall.committed.is_none() && self.first_read(stall.partition).is_some_and(|offset| offset >= stall.end)
+    }
+
+    /// The number of offsets that were deleted before the group committed them. A single one in a partition does not
+    /// count, because it may have been the transaction marker after the last record.
+    pub(crate) fn deleted_count(&self) -> i64 {
+        self.topics.iter().map(|topic| topic.deleted_count).fold(0, i64::saturating_add)
     }
 
     /// Returns `None` if the lag is known in no partition of the topic.
@@ -233,6 +274,11 @@ impl GroupSample {
             topic: topic.name.clone(),
             lag: partitions.iter().map(|partition| partition.lag).fold(0, i64::saturating_add),
             beyond_end_count: committed().filter(is_beyond_end).count(),
+            deleted_count: partitions
+                .iter()
+                .map(|it| it.deleted_count)
+                .filter(|count| *count > 1)
+                .fold(0, i64::saturating_add),
             // `max_by_key` returns the last maximum, so search in reverse to get the first.
             most_lagging: *partitions.iter().rev().max_by_key(|partition| partition.lag)?,
             partition_count: partitions.len(),
@@ -276,11 +322,12 @@ impl TopicSample {
             if let Some(log) = &log {
                 log.traffic.add_to(&mut traffic);
             }
-            let (bounds, bytes) = log.map(|log| (log.bounds(), log.size_bytes())).unwrap_or_default();
+            let (bounds, bytes, rewrite_count) =
+                log.map(|log| (log.bounds(), log.size_bytes(), log.rewrite_count())).unwrap_or_default();
             let start = bounds.log_start.0;
             let end = bounds.high_watermark.0;
             let last_stable = bounds.last_stable_offset.0;
-            LogSample { partition, start, end, last_stable, bytes }
+            LogSample { partition, start, end, last_stable, bytes, rewrite_count }
         });
         Self { partitions: partitions.collect(), id: topic.id, traffic }
     }

@@ -1,7 +1,7 @@
 //! `/api/group`: the current state of one group.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -11,20 +11,23 @@ use super::listing::{ListQuery, Listing};
 pub use super::streams::StreamsView;
 use streamkeeper_base::types::{CollectMap, TopicName};
 use streamkeeper_http::responses::HttpError;
-use streamkeeper_node::history::Query;
+use streamkeeper_node::history::{Event, Query};
 use streamkeeper_state::coordinator::members::explain::Member;
+use streamkeeper_state::coordinator::members::history::Cause;
 use streamkeeper_state::coordinator::{Details, GroupDescription};
 
 use super::to_json;
 use crate::call::Call;
-use crate::explain::{Explanation, find_group, is_gateway, report};
+use crate::explain::report::{self, ExplainError};
+use crate::explain::{Explanation, is_gateway};
+use crate::history::{LIMIT_MAX, fold, line};
+use crate::members::instance_name;
 use crate::parameters::{Parameter, ParameterValue, invalid};
 use crate::sampler::{GroupSample, TopicSample};
 
-const EVENTS_MAX: usize = 50;
-
 pub(crate) const ID: Parameter<String> = Parameter::new("id").if_missing("missing parameter 'id': the group id");
 pub(crate) const SORT: Parameter<PartitionOrder> = Parameter::new("sort").default("lag");
+pub(crate) const SKIP_EVENTS: Parameter<usize> = Parameter::new("events").default("0");
 
 #[derive(PartialEq, Eq)]
 pub(crate) enum PartitionOrder {
@@ -55,9 +58,15 @@ pub struct GroupView {
     #[serde(default)]
     pub uncommitted_partitions: usize,
     pub partitions: Listing<PartitionRow>,
-    /// The group's newest events, newest first, as `streamkeeper history` prints them.
+    /// The group's history, newest first, as `streamkeeper history` prints it.
+    #[serde(skip_deserializing)]
+    events: Option<Listing<String>>,
+    /// Whether the history has older events than those.
     #[serde(default)]
-    pub events: Vec<String>,
+    has_older_events: bool,
+    /// The instance names of the members in the recent decisions of a streams group, which may have left.
+    #[serde(default)]
+    instance_names: BTreeMap<String, String>,
 }
 
 /// A partition that is assigned to the group or has a committed offset.
@@ -83,19 +92,31 @@ pub(crate) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let ui = &call.context.ui;
     let running = call.running()?;
     let handle = &running.handle;
-    let mut description = find_group(handle, &id).await?;
+    let mut description = report::find(call, handle, &id).await.map_err(|error| match error {
+        ExplainError::UnknownGroup(message) => HttpError::not_found(message),
+        ExplainError::Unavailable(error) => error.into(),
+    })?;
     ui.sampler.mark_viewed(description.id());
     let mut explanation = report::of(call, &running, &mut description).await?;
     report::add_changes(handle, &mut explanation).await;
     explanation.tasks.clear();
 
+    let query = Query { group: Some(id.clone()), limit: LIMIT_MAX, ..Query::default() };
+    // The explanation has a warning if the history cannot be read.
+    let events = crate::history::read(handle, query).await.unwrap_or_default();
+    let has_older_events = events.len() == LIMIT_MAX;
+    let instance_names = instance_names(&description, &events);
+    let entries = fold(events).into_iter().rev().collect();
+    let events = list_query.page_at(call.get(&SKIP_EVENTS)?).paginate(entries, |it| line(&it.event, it.repeated));
+
+    let labels = ui.labels.lock().of(&description);
     let GroupDescription { stats, members, details, .. } = description;
     let topics =
         stats.inputs.iter().map(|input| (input.topic.name.clone(), TopicSample::of(handle.logs(), &input.topic)));
     let topics = topics.collect_map();
     let group = ui.sampler.current(stats, &topics, handle);
     let streams = match details {
-        Details::Streams(streams) => Some(StreamsView::of(*streams, &group.stats.health, handle)),
+        Details::Streams(streams) => Some(StreamsView::of(*streams, labels, &group.stats.health, handle)),
         _ => None,
     };
 
@@ -105,9 +126,6 @@ pub(crate) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     if order == PartitionOrder::Lag {
         rows.sort_by_key(|row| Reverse(row.lag));
     }
-    let query = Query { group: Some(id.clone()), limit: EVENTS_MAX, ..Query::default() };
-    // The explanation has a warning if the history cannot be read.
-    let events = crate::history::read(handle, query).await.unwrap_or_default();
     let history = ui.sampler.history();
     let mut summary = GroupRow::of(&group, &history, handle.wall());
     summary.take_headline(&mut explanation);
@@ -121,8 +139,20 @@ pub(crate) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
         lag_by_topic: group.topics.iter().map(|topic| (topic.topic.clone(), topic.lag)).collect_map(),
         uncommitted_partitions,
         partitions,
-        events: events.iter().rev().map(crate::history::line).collect(),
+        events: Some(events),
+        has_older_events,
+        instance_names,
     })
+}
+
+fn instance_names(group: &GroupDescription, events: &[Event]) -> BTreeMap<String, String> {
+    let causes = group.history.decisions.iter().flat_map(|entry| &entry.causes).filter(|_| group.streams().is_some());
+    let named: BTreeSet<&str> = causes.map(Cause::text).collect();
+    let names = events.iter().filter_map(|Event { details, .. }| {
+        let member_id = details.get("member_id").filter(|id| named.contains(id.as_str()))?;
+        Some((member_id.clone(), instance_name(details.get("client_id")?, member_id)))
+    });
+    names.collect()
 }
 
 fn is_missing_from_lag(row: &PartitionRow, topics: &BTreeMap<TopicName, TopicSample>) -> bool {

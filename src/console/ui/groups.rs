@@ -16,7 +16,7 @@ use streamkeeper_state::coordinator::streams::tasks::Role;
 use super::listing::{ListQuery, Listing};
 use super::to_json;
 use crate::call::Call;
-use crate::explain::{Explanation, query_group, report};
+use crate::explain::{Explanation, query_group, report, warnings};
 use crate::parameters::{Parameter, ParameterValue, invalid};
 use crate::sampler::{GroupSample, STEP, Sample, SampleHistory};
 
@@ -65,6 +65,9 @@ pub struct GroupList {
     pub worst: Option<HighestLag>,
     /// Set while records and commits are rejected because disk space is low.
     pub shortage: Option<String>,
+    /// Names the clients that may be unable to join a group.
+    #[serde(default)]
+    pub hints: Vec<String>,
     pub groups: Listing<GroupRow>,
 }
 
@@ -122,6 +125,7 @@ pub(crate) async fn list(call: &Call<'_>) -> Result<Bytes, HttpError> {
         let rows = list_query.paginate(matching, |group| GroupRow::of(group, &history, wall));
         with_totals(rows, &sample, &history, handle)
     };
+    list.hints = warnings::about_blocked_clients(&ui.connections.lookups.all(), &handle.image());
     if ui.sampler.is_without_logs {
         list.lag = None;
     }
@@ -168,6 +172,7 @@ fn with_totals(groups: Listing<GroupRow>, sample: &Sample, history: &SampleHisto
         lag: Some(sample.groups.iter().filter_map(GroupSample::lag).fold(0, i64::saturating_add)),
         worst: sample.groups.iter().rev().filter_map(highest_lag).max_by_key(|worst| worst.lag),
         shortage: handle.low_disk_space().map(|low| low.to_string()),
+        hints: Vec::new(),
         groups,
     }
 }
@@ -204,9 +209,10 @@ impl GroupRow {
         }
     }
 
-    /// Takes the first cause from an explanation, unless the group's state has changed since the sample.
+    /// Takes the first cause from an explanation, unless it depends on a state that has changed since the sample.
     pub(super) fn take_headline(&mut self, explanation: &mut Explanation) {
-        if let Some(headline) = explanation.headline.take_if(|_| explanation.state == self.state) {
+        let applies = explanation.state == self.state || !explanation.warnings.is_empty();
+        if let Some(headline) = explanation.headline.take_if(|_| applies) {
             self.why = headline;
         }
     }
@@ -223,13 +229,14 @@ fn state_summary(GroupSample { stats, .. }: &GroupSample) -> &'static str {
     }
 }
 
-fn needs_attention(GroupSample { stats, .. }: &GroupSample, history: &SampleHistory) -> bool {
+fn needs_attention(group @ GroupSample { stats, .. }: &GroupSample, history: &SampleHistory) -> bool {
     let (health, findings) = (&stats.health, &stats.findings);
     let topic_count = findings.missing_topics.count + findings.unmatched_regexes.count;
     let member_count = health.stale_member_count + findings.overdue_count + findings.idle_members.count;
     stats.label.is_unstable()
         || health.has_rejected_join
-        || topic_count + member_count > 0
+        || topic_count + member_count + findings.disconnected_members.count + findings.crash_loops.len() > 0
+        || group.deleted_count() > 0
         || health.restores().any(|restore| restore.role == Role::Active && restore.lag > 0)
         || history.lag_rise(&stats.id).is_some()
 }

@@ -47,6 +47,11 @@ impl ListQuery {
         Self { search: String::new(), skip: 0, limit: self.limit }
     }
 
+    /// Like [`Self::first_page`], but after `skip` rows.
+    pub(super) fn page_at(&self, skip: usize) -> Self {
+        Self { skip, ..self.first_page() }
+    }
+
     /// Whether `name` contains the search text, ignoring case.
     pub(super) fn matches(&self, name: &str) -> bool {
         self.search.is_empty() || name.to_lowercase().contains(&self.search)

@@ -6,6 +6,7 @@ mod cache;
 pub(super) mod files;
 pub mod group;
 pub mod groups;
+mod labels;
 pub mod listing;
 pub(super) mod records;
 pub(super) mod server;
@@ -17,6 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use serde::Serialize;
 use streamkeeper_broker::{ConnectionRegistry, Running, ServerState};
 use streamkeeper_http::responses::{HttpError, HttpResult, with_content_type};
@@ -52,11 +54,18 @@ pub struct WebUi {
     is_bootstrap_secured: bool,
     pub(super) connections: Arc<ConnectionRegistry>,
     cache: ViewCache,
+    labels: Mutex<labels::Labels>,
 }
 
 impl WebUi {
     pub fn new(connections: Arc<ConnectionRegistry>, is_bootstrap_secured: bool) -> Self {
-        Self { sampler: Sampler::default(), is_bootstrap_secured, connections, cache: ViewCache::default() }
+        Self {
+            sampler: Sampler::default(),
+            is_bootstrap_secured,
+            connections,
+            cache: ViewCache::default(),
+            labels: Mutex::default(),
+        }
     }
 
     /// Creates the web UI of a gateway, which shows only groups.

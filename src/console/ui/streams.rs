@@ -10,6 +10,7 @@ use streamkeeper_state::coordinator::streams::records::{StreamsGroupTopologyDesc
 use streamkeeper_state::coordinator::streams::stats::Health;
 use streamkeeper_state::coordinator::streams::tasks::{Role, SubtopologyId};
 
+use super::labels::Label;
 use crate::explain::is_gateway;
 
 /// The topology and tasks of a streams group.
@@ -67,6 +68,7 @@ pub struct Restore {
 struct Member {
     id: MemberId,
     process_id: ProcessId,
+    label: Label,
     instance_id: Option<InstanceId>,
     endpoint: Option<String>,
     topology_epoch: i32,
@@ -75,7 +77,7 @@ struct Member {
 }
 
 impl StreamsView {
-    pub(super) fn of(details: StreamsDetails, health: &Health, handle: &Handle) -> Self {
+    pub(super) fn of(details: StreamsDetails, labels: Vec<Label>, health: &Health, handle: &Handle) -> Self {
         let mut replicas = task_replicas(&details.members, health);
         let mut subtopologies = Vec::new();
         for stored in details.subtopologies {
@@ -95,14 +97,16 @@ impl StreamsView {
         let image = handle.image();
         let topic_names = topic_names(&subtopologies, details.description.as_ref());
         let topics = topic_names.into_iter().filter_map(|name| image.topic(name));
-        let members = details.members.into_iter().map(|StreamsMember { id, metadata, .. }| Member {
-            id,
-            process_id: metadata.process_id,
-            instance_id: metadata.instance_id,
-            endpoint: metadata.user_endpoint.map(|endpoint| format!("{}:{}", endpoint.host, endpoint.port)),
-            topology_epoch: metadata.topology_epoch,
-            tags: metadata.client_tags,
-        });
+        let members =
+            details.members.into_iter().zip(labels).map(|(StreamsMember { id, metadata, .. }, label)| Member {
+                id,
+                label,
+                process_id: metadata.process_id,
+                instance_id: metadata.instance_id,
+                endpoint: metadata.user_endpoint.map(|endpoint| format!("{}:{}", endpoint.host, endpoint.port)),
+                topology_epoch: metadata.topology_epoch,
+                tags: metadata.client_tags,
+            });
         Self {
             topology_epoch: details.topology_epoch,
             partition_counts: topics.map(|topic| (topic.name.clone(), topic.partition_count)).collect_map(),

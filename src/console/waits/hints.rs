@@ -103,7 +103,7 @@ async fn lag_causes(
         return Ok(Vec::from_iter(describe_rebalance(handle, group)));
     }
     let is_awaited = |partition: &InputPartition| topic.is_none_or(|topic| topic == partition.topic.as_str());
-    Ok(match &*lag::causes(handle, connections, group, is_awaited).await? {
+    Ok(match &*lag::causes(handle, connections, group, lag::Scope::All, is_awaited).await? {
         [] if !has_offsets(group) => vec![NOTHING_TO_READ.to_owned()],
         [only] if !only.has_others => vec![only.text.clone()],
         causes => causes

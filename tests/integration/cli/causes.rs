@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use streamkeeper::client::Client;
+use streamkeeper::protocol::batch::{BatchBuilder, NewRecord};
 use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use streamkeeper::protocol::messages::create_acls_request::AclCreation;
@@ -15,12 +16,16 @@ use streamkeeper::protocol::messages::{
     AlterClientQuotasRequest, ConsumerGroupHeartbeatRequest, CreateAclsRequest, FetchRequest, JoinGroupRequest,
     SyncGroupRequest,
 };
+use streamkeeper::types::TimestampMs;
 use tempfile::TempDir;
 
-use crate::support::kafka::{Member, TxnProducer, call, commit_offsets, connect, delete_prefix, produce};
+use crate::support::kafka::{
+    Member, TxnProducer, call, commit_offsets, connect, create_topic, delete_prefix, produce, produce_request_of,
+};
 use crate::support::{Launcher, Process, expect_failure, http};
 
-/// The group `billing` has one unread record in `pay-0`, and five in `pay-1`.
+/// The group `billing` has one unread record in `pay-0`, and five in `pay-1`. To the broker, the records of a test are
+/// old unless the stage is `fresh`.
 struct Stage {
     server: Process,
     admin: Client,
@@ -30,6 +35,12 @@ struct Stage {
 
 impl Stage {
     async fn new() -> Self {
+        let stage = Self::fresh().await;
+        stage.advance_clock(120_000);
+        stage
+    }
+
+    async fn fresh() -> Self {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let server = Launcher::ephemeral(dir.path())
             .argument("--test-control")
@@ -49,7 +60,10 @@ impl Stage {
     }
 
     async fn joined(topics: &[&str]) -> Self {
-        let mut stage = Self::new().await;
+        Self::new().await.join(topics).await
+    }
+
+    async fn join(mut self, topics: &[&str]) -> Self {
         let join = message!(ConsumerGroupHeartbeatRequest {
             group_id: "billing".into(),
             member_id: "m1".into(),
@@ -57,8 +71,8 @@ impl Stage {
             subscribed_topic_names: Some(topics.iter().map(|topic| (*topic).into()).collect()),
             topic_partitions: Some(Vec::new()),
         });
-        assert_eq!(call!(stage.consumer, ConsumerGroupHeartbeat 1, join).error_code, 0);
-        stage
+        assert_eq!(call!(self.consumer, ConsumerGroupHeartbeat 1, join).error_code, 0);
+        self
     }
 
     async fn fetch(&mut self, partition: i32, offset: i64) {
@@ -269,6 +283,11 @@ async fn deleted_records_are_reported_and_are_no_lag() {
             format!("pay-1 (committed offset 0, end offset 5). The log starts {log_start} offsets after the committed");
         assert!(explanation.contains(&loss) && explanation.contains("The group has no members."), "{explanation}");
         http::get_until(stage.server.http(), "/api/groups?q=billing", &format!(r#""lag":{lag},"#)).await;
+        let series = format!("deleted_unread_offsets{{group=\"billing\",protocol=\"classic\"}} {log_start}\n");
+        http::get_until(stage.server.http(), "/metrics", &series).await;
+        let row =
+            http::get_until(stage.server.http(), "/api/groups", &format!(r#""why":"The log starts {log_start}"#)).await;
+        assert!(row.contains(r#""troubled":1"#), "{row}");
     }
 }
 
@@ -300,4 +319,67 @@ async fn wait_for_one_topic_ignores_the_lag_in_others() {
     assert!(wait(&stage, "caught-up", "log").output().expect("the binary starts").status.success());
     assert_eq!(expect_failure(&mut wait(&stage, "caught-up", "pai")), "topic pai does not exist (did you mean pay?)");
     assert!(expect_failure(&mut wait(&stage, "empty", "log")).contains("'topic' applies only to 'caught-up'"));
+}
+
+#[tokio::test]
+async fn group_that_keeps_up_has_no_causes_except_in_a_wait() {
+    let mut stage = Stage::fresh().await;
+    let mut member = Member::join(stage.server.bootstrap(), "billing", "m1", "pay").await;
+    assert_eq!(member.heartbeat().await.error_code, 0);
+    let mut producer = TxnProducer::new(stage.server.bootstrap(), "upstream").await;
+    assert_eq!(producer.write("pay", 1, 2).await, 0);
+    stage.consumer.set_client_id(Some("streamkeeper"));
+    stage.fetch(0, 1).await;
+    stage.fetch(1, 5).await;
+    let explanation = stage.output(&["explain", "billing"]);
+    assert_eq!(explanation.lines().nth(2), Some("Members:"), "{explanation}");
+    let reason = expect_failure(&mut stage.command(&["explain", "billing", "--wait", "caught-up", "--timeout", "0"]));
+    assert!(reason.contains("Set it to 100 in tests") && reason.contains("transactional id is upstream"), "{reason}");
+    assert!(!reason.contains("aborts it"), "{reason}");
+}
+
+#[tokio::test]
+async fn instance_with_hot_tasks_is_named_although_a_young_transaction_is_open() {
+    let mut stage = Stage::fresh().await;
+    create_topic(&mut stage.admin, "orders", 4).await;
+    stage.consumer.set_client_id(Some("streamkeeper"));
+    let address = stage.server.bootstrap().to_owned();
+    let mut members = Vec::new();
+    for id in ["a", "b"] {
+        members.push(Member::join(&address, "shop", id, "orders").await);
+    }
+    let hot: Vec<i32> = loop {
+        for member in &mut members {
+            assert_eq!(member.heartbeat().await.error_code, 0);
+        }
+        let (_, explanation) = http::json(stage.server.http(), "GET", "/groups/shop/explain", "");
+        if explanation["state"] == "Stable" {
+            break serde_json::from_value(explanation["tasks"][0]["partitions"].clone()).expect("the tasks of a");
+        }
+        stage.advance_clock(500);
+    };
+    let [first, second] = hot[..] else { panic!("{hot:?}") };
+    let mut old_records = async |partition, count| {
+        let mut batch = BatchBuilder::new();
+        for _ in 0..count {
+            batch.push(&NewRecord { timestamp: TimestampMs(1), ..NewRecord::default() }).expect("a valid batch");
+        }
+        call!(stage.admin, Produce 9, produce_request_of(batch, "orders", partition, 0));
+    };
+    old_records(first, 300).await;
+    old_records(second, 200).await;
+    let mut producer = TxnProducer::new(&address, "upstream").await;
+    assert_eq!(producer.write("orders", first, 2).await, 0);
+    crate::cli::lag::fetch(&mut stage.consumer, first, 300).await;
+    crate::cli::lag::fetch(&mut stage.consumer, second, 0).await;
+
+    let explanation = stage.output(&["explain", "shop"]);
+    let cause = format!(
+        "Instance a on 127.0.0.1 has 502 of the group's lag of 502, in tasks 0_{first} (302), 0_{second} (200)."
+    );
+    assert!(
+        explanation.lines().skip_while(|line| *line != "Lag:").nth(1).is_some_and(|line| line.ends_with(&cause)),
+        "{explanation}"
+    );
+    assert!(!explanation.contains("transaction") && !explanation.contains("in tests"), "{explanation}");
 }

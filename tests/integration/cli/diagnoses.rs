@@ -1,4 +1,4 @@
-//! What `streamkeeper explain` says about topology changes, shutdown loops and tags. The tests run the commands that it
+//! What `streamkeeper explain` says about crash loops, topology changes, shutdown loops and tags. The tests run the commands that it
 //! prints in a shell.
 
 use std::path::Path;
@@ -17,7 +17,7 @@ use streamkeeper::protocol::messages::{
 };
 use streamkeeper::types::ErrorCode;
 
-use crate::support::kafka::{Member, commit_offsets, connect, create_topic, produce};
+use crate::support::kafka::{Member, call, commit_offsets, connect, create_topic, produce};
 use crate::support::{Launcher, Process, gateway, http};
 
 const BINARY: &str = env!("CARGO_BIN_EXE_streamkeeper");
@@ -372,11 +372,12 @@ async fn replicas_in_one_zone_and_missing_tags_get_warnings() {
         .set("group.streams.rack.aware.assignment.tags", "zone,host,row");
     let server = launcher.start();
     create_topics(&server, &[("orders", 2), ("shop-totals-changelog", 2)]).await;
+    let mut client = connect(server.bootstrap()).await;
     for member in ["first", "second"] {
         let mut request = join_request("shop", member, &[("orders", "shop-totals-changelog")]);
         let tag = |key: &str, value: &str| message!(KeyValue { key: key.into(), value: value.into() });
         request.client_tags = Some(vec![tag("zone", "east"), tag("host", member)]);
-        assert_eq!(send(&server, &request).await.error_code, 0);
+        assert_eq!(call!(client, StreamsGroupHeartbeat 1, request).error_code, 0);
     }
     expect![[r"
         Warnings:
@@ -436,4 +437,66 @@ async fn lag_is_attributed_to_a_static_member_that_has_left() {
     let output = Command::new(BINARY).args(wait).output().expect("the binary starts");
     let reason = String::from_utf8_lossy(&output.stderr);
     assert!(reason.contains("The consumer is a static member that has left."), "{reason}");
+}
+
+#[tokio::test]
+async fn crash_loop_names_its_partition_and_ends_when_the_offset_moves() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = start(dir.path());
+    create_topics(&server, &[("orders", 3)]).await;
+    let mut client = connect(server.bootstrap()).await;
+    for partition in [1, 2] {
+        produce(&mut client, "orders", partition, 9).await;
+    }
+    commit_offsets(&mut client, "shop", "orders", &[0, 9, 4]).await;
+    for member in ["m1", "m2", "m3"] {
+        assert!(!explain(&server, "shop").contains("dying"), "before {member}");
+        Member::join(server.bootstrap(), "shop", member, "orders").await.leave().await;
+    }
+    let section = first_section(&server, "shop");
+    expect![[r"
+        Crash loop:
+          3 owners of orders-2 have died or left within SPAN, the last one AGO. None of them committed past offset 4, so they may fail on a record at or after it.
+          What to do:
+            1. Read the error in the application's log, and find its record.
+               streamkeeper consume --partition 2 --from 4 -n 10 --json -b BOOTSTRAP orders
+            2. Fix the application. Or stop it and reset the offset to the one after that record, which also skips the uncommitted records before it. This previews a reset past the first record, and --execute applies it.
+               streamkeeper groups reset-offsets --topic=orders:2 --to-offset 5 -b BOOTSTRAP shop"]]
+    .assert_eq(&Regex::new(r"within \d+ m?s").expect("a valid regex").replace(&section, "within SPAN"));
+    let row = r#""why":"Members keep dying while they own orders-2, at or after offset 4","is_troubled":true"#;
+    http::get_until(server.http(), "/api/groups", row).await;
+    http::get_until(server.http(), "/metrics", "crash_loop_departures{group=\"shop\",protocol=\"streams\"} 3\n").await;
+
+    assert_eq!(
+        run_commands(&section.replace("BOOTSTRAP", server.bootstrap()).replace("-offset 5", "-offset 5 --execute")),
+        2
+    );
+    assert!(!explain(&server, "shop").contains("dying"));
+    let metrics =
+        http::get_until(server.http(), "/metrics", "current_offset_sum{consumergroup=\"shop\",topic=\"orders\"} 14\n")
+            .await;
+    assert!(!metrics.contains("crash_loop_departures{"), "{metrics}");
+}
+
+#[tokio::test]
+async fn shutdown_of_one_member_after_another_is_no_crash_loop() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = start(dir.path());
+    create_topics(&server, &[("orders", 1)]).await;
+    produce(&mut connect(server.bootstrap()).await, "orders", 0, 9).await;
+    let mut members = std::collections::BTreeMap::new();
+    for id in ["m1", "m2", "m3", "m4"] {
+        members.insert(id, Member::join(server.bootstrap(), "shop", id, "orders").await);
+    }
+    while !members.is_empty() {
+        for _ in 0..3 {
+            for member in members.values_mut() {
+                assert_eq!(member.heartbeat().await.error_code, 0);
+            }
+        }
+        let (_, explanation) = http::json(server.http(), "GET", "/groups/shop/explain", "");
+        let owner = explanation.pointer("/tasks/0/member").and_then(|id| members.remove(id.as_str()?));
+        owner.expect("the task has an owner").leave().await;
+    }
+    assert!(!explain(&server, "shop").contains("dying"));
 }

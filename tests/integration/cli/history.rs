@@ -204,3 +204,33 @@ async fn share_group_reset_is_an_event_until_it_is_too_old_or_the_broker_is_rese
     assert_eq!(http::post(server.http(), "/test/v1/reset", &json!({})).0, 200);
     assert_eq!(history(&server, "--group queue"), "server started\n");
 }
+
+#[tokio::test]
+async fn repeated_event_is_one_entry_until_it_pauses() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server =
+        Launcher::ephemeral(dir.path()).argument("--dev").argument("--test-control").argument("--topic=in").start();
+    // An empty group without offsets expires.
+    commit_offsets(&mut connect(server.bootstrap()).await, "app", "in", &[0]).await;
+    for number in 0..41 {
+        let pause_ms = if number == 40 { 3_600_000 } else { 60_000 };
+        assert_eq!(http::post(server.http(), "/test/v1/clock", &json!({ "advance_ms": pause_ms })).0, 200);
+        Member::join(server.bootstrap(), "app", &format!("m{number}"), "in").await.leave().await;
+    }
+    let until = regex::Regex::new(r"until 20\S+Z").expect("a valid regex");
+    expect![[r#"
+        server started
+        offsets reset changes="partition 0 from none to 0" group_id=app topic=in (by client streamkeeper on 127.0.0.1)
+        group created group_id=app group_type=streams
+        40 times until END: member joined client_id=streamkeeper epoch=2 group_id=app host=127.0.0.1 member_id=m0
+        40 times until END: group has a new assignment epoch=2 group_id=app
+        40 times until END: member got active tasks client_id=streamkeeper group_id=app host=127.0.0.1 member_id=m0 tasks=0_0
+        40 times until END: member left client_id=streamkeeper epoch=3 group_id=app host=127.0.0.1 member_id=m0
+    "#]].assert_eq(&until.replace_all(&history(&server, "--group app --until 30m"), "until END"));
+    assert_eq!(history(&server, "--group app").lines().count(), 7 + 4);
+    assert_eq!(history(&server, "--group app --expand --limit 1000").lines().count(), 3 + 41 * 4);
+
+    let json: Value = history(&server, "--group app --output json").parse().expect("JSON");
+    let time = |pointer| json.pointer(pointer).and_then(Value::as_i64).expect("a time");
+    assert_eq!((time("/events/3/repeated/until_ms") - time("/events/3/at_ms")) / 60_000, 39);
+}

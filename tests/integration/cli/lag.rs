@@ -1,13 +1,16 @@
 //! Sampled metrics: lag, traffic, the limit on the number of series, and the time until a group is stable.
 
-use serde_json::json;
+use serde_json::{Value, json};
 use streamkeeper::client::Client;
+use streamkeeper::protocol::batch::{BatchBuilder, NewRecord};
 use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::FetchRequest;
 use streamkeeper::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 
 use crate::support::http::{self, get_until};
-use crate::support::kafka::{Member, TxnProducer, call, commit_offsets, connect, create_topic, delete_prefix, produce};
+use crate::support::kafka::{
+    Member, TxnProducer, call, commit_offsets, connect, create_topic, delete_prefix, produce, produce_request_of,
+};
 use crate::support::lag::create_lag;
 use crate::support::{Launcher, Process};
 
@@ -101,6 +104,7 @@ async fn lag_without_a_commit_survives_a_crash_and_agrees_with_explain() {
         fetch(&mut client, partition, offset).await;
     }
     assert_eq!(lags().await, expected);
+    advance_seconds(&server, 60);
     let explanation = get_until(server.http(), "/groups/app/explain", "orders-0 (no committed offset").await;
     assert!(!explanation.contains("and others") && !explanation.contains("orders-1 ("), "{explanation}");
 }
@@ -158,6 +162,12 @@ async fn traffic_is_counted_by_topic_from_the_startup() {
         "kafka_network_requestmetrics_errors_total{error=\"OFFSET_OUT_OF_RANGE\",request=\"Fetch\"} 1",
         "kafka_server_socket_server_metrics_connection_count{listener=\"PLAINTEXT\"} 1",
         "kafka_server_replicamanager_leadercount 2",
+        "kafka_brokers 1",
+        "kafka_controller_kafkacontroller_fencedbrokercount 0",
+        "kafka_server_replicamanager_offlinereplicacount 0",
+        "kafka_server_replicamanager_isrshrinks_total 0",
+        "kafka_server_replicamanager_isrexpands_total 0",
+        "kafka_server_replicamanager_failedisrupdates_total 0",
         "kafka_topic_partition_in_sync_replica{topic=\"orders\"} 2",
     ] {
         assert!(metrics.lines().any(|exported| exported == line), "{line} is not in {metrics}");
@@ -228,5 +238,60 @@ async fn not_ready_time_has_a_reason_and_counts_towards_time_to_stable() {
     get_until(server.http(), "/api/groups", "\"Stable\"").await;
     let metrics = get_until(server.http(), "/metrics", "time_to_stable_seconds_count{protocol=\"streams\"} 1\n").await;
     assert!(is_about_1000_s(&metrics, "streamkeeper_group_time_to_stable_seconds_sum{protocol=\"streams\"} "));
-    assert!(!metrics.contains("{group=\"fraud\""), "{metrics}");
+    assert!(!metrics.contains("_seconds{group=\"fraud\""), "{metrics}");
+}
+
+#[tokio::test]
+async fn panel_of_produced_records_counts_no_markers() {
+    let dashboard: Value = include_str!("../../../metrics/dashboards/groups.json").parse().expect("JSON");
+    let panel = dashboard["panels"].as_array().and_then(|all| all.iter().find(|it| it["title"] == "Records produced"));
+    let query =
+        panel.and_then(|panel| panel.pointer("/targets/0/expr")?.as_str()?.split_once("rate(")?.1.split_once('{'));
+    let (metric, _) = query.expect("the panel shows a rate");
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = start_with_clock(dir.path());
+    let mut producer = TxnProducer::new(server.bootstrap(), "writer").await;
+    assert_eq!((producer.write("orders", 0, 3).await, producer.end(true).await), (0, 0));
+    let metrics = get_until(server.http(), "/metrics", "current_offset{partition=\"0\",topic=\"orders\"} 4\n").await;
+    assert_eq!(series(&metrics, metric), ["{topic=orders} 3"]);
+}
+
+#[tokio::test]
+async fn lag_in_seconds_forgets_the_records_that_compaction_has_removed() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let topic = "--topic=prices:1:cleanup.policy=compact,segment.ms=500,min.cleanable.dirty.ratio=0.01";
+    let server = Launcher::ephemeral(dir.path()).argument(topic).set("log.cleaner.backoff.ms", "100").start();
+    let mut client = connect(server.bootstrap()).await;
+    let write = async |client: &mut Client, age_ms: i64| {
+        let mut batch = BatchBuilder::new();
+        let timestamp = streamkeeper::Clock::system().wall().plus_ms(-age_ms);
+        let record = NewRecord { timestamp, key: Some(b"tea"), value: Some(b"3"), ..NewRecord::default() };
+        batch.push(&record).expect("a valid batch");
+        call!(client, Produce 9, produce_request_of(batch, "prices", 0, 0));
+    };
+    let age_series = "streamkeeper_group_lag_seconds{group=\"stopped\",protocol=\"classic\"} ";
+    write(&mut client, 90_000_000).await;
+    commit_offsets(&mut client, "stopped", "prices", &[0]).await;
+    get_until(server.http(), "/metrics", &format!("{age_series}900")).await;
+    write(&mut client, 7_000_000).await;
+    let metrics = get_until(server.http(), "/metrics", &format!("{age_series}70")).await;
+    assert!((7_000.0..7_100.0).contains(&value(&metrics, age_series)), "{metrics}");
+}
+
+#[tokio::test]
+async fn instance_has_the_lag_of_its_threads_and_task_moves_are_counted() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = start_with_clock(dir.path());
+    let mut client = connect(server.bootstrap()).await;
+    for (partition, count) in [(0, 10), (1, 20), (2, 30)] {
+        produce(&mut client, "orders", partition, count).await;
+    }
+    commit_offsets(&mut client, "app", "orders", &[1, 2, 3]).await;
+    Member::join(server.bootstrap(), "app", "old", "orders").await.leave().await;
+    client.set_client_id(Some("shop-1-StreamThread-2-consumer"));
+    assert_eq!(call!(client, StreamsGroupHeartbeat 1, Member::join_request("app", "new", "orders")).error_code, 0);
+    let metrics = get_until(server.http(), "/metrics", "task_moves_total{group=\"app\"} 6\n").await;
+    assert_eq!(series(&metrics, "streamkeeper_group_instance_lag"), ["{client=shop-1,group=app,host=127.0.0.1} 54"]);
+    assert_eq!(series(&metrics, "streamkeeper_group_removed_members_total"), ["{group=app,protocol=streams} 0"]);
 }

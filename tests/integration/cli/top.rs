@@ -39,7 +39,7 @@ async fn piped_top_prints_everything_once_as_plain_text() {
     assert!(lines[4].split_whitespace().nth(5).is_some_and(|age| age.ends_with('s')), "{list}");
     assert!(lines.len() == 4 + 202 && !list.contains('\x1b'), "{list}");
 
-    Member::join(server.bootstrap(), "audit", "m", "orders").await;
+    let _member = Member::join(server.bootstrap(), "audit", "m", "orders").await;
     let details = top(server.http(), &["audit"]).expect("top succeeds");
     let (age, rest): (Vec<_>, Vec<_>) =
         details.split_inclusive('\n').partition(|line| line.starts_with("The oldest unread record is "));

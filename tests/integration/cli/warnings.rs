@@ -99,7 +99,8 @@ async fn join_classic(client: &mut Client, group: &str, assignor: &str, topics: 
         protocol_type: "consumer".into(),
         protocols: vec![message!(JoinGroupRequestProtocol { name: assignor.into(), metadata: subscription.into() })],
     });
-    let member_id = call!(client, JoinGroup 3, request).member_id;
+    let joined = call!(client, JoinGroup 3, request);
+    let member_id = joined.member_id;
     let partitions: BTreeMap<_, _> = assigned.iter().map(|topic| (*topic, vec![0])).collect();
     let assignment = message!(SyncGroupRequestAssignment {
         member_id: member_id.clone(),
@@ -107,7 +108,7 @@ async fn join_classic(client: &mut Client, group: &str, assignor: &str, topics: 
     });
     let request = message!(SyncGroupRequest {
         group_id: group.into(),
-        generation_id: 1,
+        generation_id: joined.generation_id,
         member_id: member_id.clone(),
         assignments: vec![assignment],
     });
@@ -173,6 +174,10 @@ async fn topic_omitted_from_a_librdkafka_subscription_is_found_in_its_metadata_r
          (did you mean orders?). A missing topic can prevent a consumer from joining its group. The client may be \
          unrelated to this group."
     );
+    commit_offsets(&mut client, "stopped", "orders", &[0]).await;
+    for path in ["/api/groups", "/api/group?id=never", "/api/group?id=stopped"] {
+        http::get_until(server.http(), path, "requests topic ordrs, which does not exist (did you mean orders?)").await;
+    }
     request_metadata(&mut unrelated_client, &["payments", "orders "]).await;
     let hint = expect_failure(&mut explain(&server, &["never"]));
     assert!(hint.contains(r#"requests topic "orders ", which does not exist (did you mean orders?)."#), "{hint}");
@@ -332,7 +337,7 @@ async fn subtopology_with_unequal_source_topics_is_reported() {
         let mut join = Member::join_request(second_source, "anna", "orders");
         let subtopology = join.topology.as_mut().and_then(|topology| topology.subtopologies.first_mut());
         subtopology.expect("a subtopology").source_topics.push(second_source.into());
-        assert_eq!(Member::new(server.bootstrap(), 1, join).await.heartbeat().await.error_code, 0);
+        assert_eq!(call!(client, StreamsGroupHeartbeat 1, join).error_code, 0);
         let warnings = warnings(&server, second_source).to_string();
         assert_eq!(warnings.contains("reads topics with different partition counts"), is_reported, "{warnings}");
     }
@@ -340,7 +345,7 @@ async fn subtopology_with_unequal_source_topics_is_reported() {
 
 #[tokio::test]
 async fn repartition_topic_that_is_wider_than_a_source_topic_is_reported() {
-    let (_dir, server, _) = start().await;
+    let (_dir, server, mut client) = start().await;
     let mut join = Member::join_request("app", "anna", "orders");
     let subtopologies = &mut join.topology.as_mut().expect("a topology").subtopologies;
     let mut reader = subtopologies[0].clone();
@@ -349,8 +354,8 @@ async fn repartition_topic_that_is_wider_than_a_source_topic_is_reported() {
     reader.repartition_source_topics = vec![message!(TopicInfo { name: "app-repartition".into(), partitions: 3 })];
     subtopologies[0].repartition_sink_topics = vec!["app-repartition".into()];
     subtopologies.push(reader);
-    create_topic(&mut connect(server.bootstrap()).await, "app-repartition", 3).await;
-    assert_eq!(Member::new(server.bootstrap(), 1, join).await.heartbeat().await.error_code, 0);
+    create_topic(&mut client, "app-repartition", 3).await;
+    assert_eq!(call!(client, StreamsGroupHeartbeat 1, join).error_code, 0);
     let warnings = warnings(&server, "app").to_string();
     assert!(warnings.contains("Subtopology reader reads topics with different partition counts"), "{warnings}");
 }
@@ -405,4 +410,46 @@ async fn offset_beyond_the_log_end_is_counted_in_every_view() {
         let top = String::from_utf8(top.expect("the binary starts").stdout).expect("the output is UTF-8");
         assert_eq!(top.contains("beyond the log end in 1 partition"), offset == 4, "{top}");
     }
+}
+
+#[tokio::test]
+async fn killed_classic_consumer_is_disconnected_at_once() {
+    let (_dir, server, mut client) = start().await;
+    let member = join_classic(&mut client, "classic", "range", &["orders"], &["orders"]).await;
+    assert_eq!(warnings(&server, "classic"), Value::Null);
+    drop(client);
+    wait_until_flagged(&server, "classic", &format!("Member {member} is disconnected")).await;
+}
+
+#[tokio::test]
+async fn members_that_time_out_at_one_offset_are_a_crash_loop_for_ten_minutes() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let launcher = Launcher::ephemeral(dir.path()).argument("--dev").argument("--topic=orders:1");
+    let launcher = launcher.set("group.consumer.heartbeat.interval.ms", "15000");
+    let server = launcher.argument("--topic=quiet:1").argument("--test-control").start();
+    let advance =
+        |ms: i64| assert_eq!(http::post(server.http(), "/test/v1/clock", &json!({ "advance_ms": ms })).0, 200);
+    let mut client = connect(server.bootstrap()).await;
+    produce(&mut client, "orders", 0, 3).await;
+    for member in ["m1", "m2", "m3"] {
+        join_classic(&mut client, "classic", "range", &["orders", "quiet"], &["orders", "quiet"]).await;
+        join_consumer(&mut client, "modern", member, &["orders", "quiet"], None).await;
+        advance(61_000);
+    }
+    // The members cannot have failed on a record that came later.
+    produce(&mut client, "quiet", 0, 1).await;
+    for group in ["classic", "modern"] {
+        wait_until_flagged(&server, group, "Members keep dying while they own orders-0, at or after offset 0").await;
+    }
+    let metrics =
+        http::get_until(server.http(), "/metrics", "removed_members_total{group=\"classic\",protocol=\"classic\"} 3\n")
+            .await;
+    assert!(metrics.contains("removed_members_total{group=\"modern\",protocol=\"consumer\"} 3\n"), "{metrics}");
+
+    // A consumer with auto.offset.reset=latest has never seen the records.
+    join_consumer(&mut client, "modern", "m4", &["orders"], None).await;
+    crate::cli::lag::fetch(&mut client, 0, 3).await;
+    http::get_until(server.http(), "/api/groups?q=modern", r#""is_troubled":false,"members":1"#).await;
+    advance(600_000);
+    http::get_until(server.http(), "/api/groups", r#""troubled":0"#).await;
 }

@@ -244,6 +244,8 @@ tests:
       - {series: 'kafka_consumergroup_members{job="streamkeeper", instance="bad", consumergroup="g"}', values: "1x30"}
       - {series: 'streamkeeper_group_overdue_members{instance="bad", group="g"}', values: "1 stale 1 stale 1 stale 1 stale 1 stale 1 stale"}
       - {series: 'streamkeeper_group_overdue_members{instance="well", group="g"}', values: "_ 1 stale"}
+      - {series: 'streamkeeper_group_crash_loop_departures{instance="bad", group="g"}', values: "3 9 stale"}
+      - {series: 'streamkeeper_group_deleted_unread_offsets{instance="bad", group="g"}', values: "_ 60 stale"}
       - {series: 'streamkeeper_oldest_transaction_age_seconds{instance="bad"}', values: "0+60x30"}
       - {series: 'streamkeeper_oldest_transaction_age_seconds{instance="well"}', values: "59x30"}
       - {series: 'streamkeeper_certificate_expiry_timestamp_seconds{instance="bad", listener="SSL"}', values: "1000000x30"}
@@ -254,5 +256,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="StreamkeeperPartitionStuck", instance="bad"}', value: 1}
           - {labels: '{alertname="StreamkeeperMembersOverdue", instance="bad"}', value: 1}
+          - {labels: '{alertname="StreamkeeperCrashLoop", instance="bad"}', value: 1}
+          - {labels: '{alertname="StreamkeeperUnreadRecordsDeleted", instance="bad"}', value: 1}
           - {labels: '{alertname="StreamkeeperTransactionOpen", instance="bad"}', value: 1}
           - {labels: '{alertname="StreamkeeperCertificateExpires", instance="bad"}', value: 1}

@@ -64,6 +64,14 @@ export function actionsHelp({ has_actions, has_test_control, no_records }) {
 }
 
 /**
+ * A request can finish between the clicks of a double click, or while Enter is held down. Neither submits twice.
+ * @param {MouseEvent | KeyboardEvent} event
+ */
+function ignoreRepeat(event) {
+  if ('key' in event ? event.repeat && event.key === 'Enter' : event.detail > 1) event.preventDefault();
+}
+
+/**
  * A modal form. It stays open to show the error of `onSubmit`, or the message that it returns. Without
  * `action`, it can only be closed.
  * @param {{ title: string, action?: string, onSubmit?: () => Promise<unknown>, onClose: () => void, children: unknown }} props
@@ -85,13 +93,13 @@ export function Dialog({ title, action, onSubmit, onClose, children }) {
     );
   };
   return html`<dialog ref=${dialog} aria-label=${title} onClose=${onClose}>
-    <form onSubmit=${submit}>
+    <form onSubmit=${submit} onKeyDown=${ignoreRepeat}>
       <h2>${title}</h2>
       ${children} ${error && html`<p class="notice bad" role="alert">${error}</p>`}
       ${message && html`<p class="notice good" role="status">${message}</p>`}
       <div class="button-group end">
         <button type="button" onClick=${() => dialog.current?.close()}>Close</button>
-        ${action && html`<button class="primary">${action}</button>`}
+        ${action && html`<button class="primary" onClick=${ignoreRepeat}>${action}</button>`}
       </div>
     </form>
   </dialog>`;

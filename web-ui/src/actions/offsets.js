@@ -40,7 +40,8 @@ function ResetForm({ group, onClose }) {
       group: group.summary.id,
       topic,
       partition: wholeNumber('Partition', partition),
-      to: parseTarget(),
+      // The log may have grown since the preview.
+      to: previewed ? { previewed: Object.fromEntries(previewed.map((it) => [it.partition, it.new])) } : parseTarget(),
     };
     /** @type {{ changes: Change[] }} */
     const { changes } = await post('reset-offsets', { ...request, dry_run: !previewed });

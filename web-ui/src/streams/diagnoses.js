@@ -1,4 +1,4 @@
-// The diagnoses of a streams group: a topology change or a shutdown loop, with the steps that resolve it.
+// The diagnoses of a group, such as a crash loop or a topology change, with the steps that resolve it.
 
 import { html } from '../html.js';
 import { commandLine } from '../components.js';

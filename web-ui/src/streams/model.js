@@ -52,17 +52,11 @@ export const percent = ({ lag, end }) => (lag ? Math.floor((100 * (end - lag)) /
 const letter = (index) =>
   (index >= 26 ? letter(Math.floor(index / 26) - 1) : '') + String.fromCharCode(65 + (index % 26));
 
-/** Derives an instance name from a client id: drops the thread suffix and shortens a trailing UUID. @param {string} clientId */
-const nameOf = (clientId) =>
-  clientId.replace(/-StreamThread-\d+-consumer$/, '').replace(/(-[\da-f]{4}){3}-[\da-f]{12}$/, '');
-
-/** Tracks a group across polls, to keep each instance's letter stable and to detect task moves. */
+/** Tracks a group across polls, to detect task moves. */
 export class Tracker {
-  /** Instance index by process id. @type {Map<string, number>} */
-  #indexes = new Map();
   /** Owner by task id. @type {Map<string, { owner: Instance, from?: Instance, since: number }>} */
   #owners = new Map();
-  /** Display name by member id. @type {Map<string, string>} */
+  /** Instance name by member id. @type {Map<string, string>} */
   #names = new Map();
 
   /** @type {(group: api.Group) => Application | undefined} */
@@ -108,24 +102,25 @@ export class Tracker {
 
   /** Replaces the random member ids in `text` with instance names. @param {string} text */
   withNames(text) {
-    return text.replace(/[\w-]{22,}/g, (word) => this.#names.get(word) ?? word);
+    return text.replace(/[\w-]{22,}/g, (word) =>
+      this.#names.has(word) ? `${this.#names.get(word)} (${word.slice(0, 4)}…)` : word,
+    );
   }
 
   /** Returns the instance of each member. @type {(group: api.Group, streams: api.Streams) => Instance[]} */
-  #instances({ explanation }, { members, topology_epoch }) {
+  #instances({ explanation, instance_names }, { members, topology_epoch }) {
     /** @type {Map<string, Instance>} */
     const instances = new Map();
-    const clients = members.map((member, index) => ({ member, ...explanation.members[index] }));
-    for (const { member, client_id, host } of clients.sort((a, b) => a.client_id.localeCompare(b.client_id))) {
+    this.#names = new Map(Object.entries(instance_names));
+    for (const [position, member] of members.entries()) {
       const id = member.process_id;
-      const index = this.#indexes.get(id) ?? this.#indexes.size;
-      this.#indexes.set(id, index);
+      const { index, name } = member.label;
       const instance = instances.get(id) ?? {
         id,
         letter: letter(index),
         hue: HUES[index % HUES.length],
-        name: nameOf(client_id) || id,
-        address: member.endpoint ?? host,
+        name,
+        address: member.endpoint ?? explanation.members[position].host,
         members: [],
         counts: { active: 0, standby: 0, warmup: 0, revoking: 0 },
       };
@@ -133,7 +128,7 @@ export class Tracker {
       instance.members.push(member);
       if (topology_epoch != null && member.topology_epoch !== topology_epoch)
         instance.staleTopologyEpoch = member.topology_epoch;
-      this.#names.set(member.id, `${instance.name} (${member.id.slice(0, 4)}…)`);
+      this.#names.set(member.id, name);
     }
     return members.flatMap((member) => instances.get(member.process_id) ?? []);
   }

@@ -19,13 +19,13 @@ const WAITS_MAX = 8;
 
 /** @param {ViewProps} props */
 export function Group({ parameters, features }) {
-  const { id = '', q, skip, sort = 'lag' } = parameters;
-  const { data, notice } = useLive('group', { id, q, skip, sort });
+  const { id = '', q, skip, events, sort = 'lag' } = parameters;
+  const { data, notice } = useLive('group', { id, q, skip, events, sort });
   const tracker = useMemo(() => new Tracker(), []);
   const app = useMemo(() => data && tracker.update(data), [data]);
   const title = html`<div class="title">
     <h1>${id}</h1>
-    ${data && [state(data.summary.state), html`<span class="muted">${data.summary.type} group</span>`]}
+    ${data && [state(data.summary.state, data.summary.is_troubled), html`<span class="muted">${data.summary.type} group</span>`]}
     ${data && hasOffsets(data) && html`<div class="end"><${ResetOffsetsButton} group=${data} features=${features} /></div>`}
   </div>`;
   if (!data) return [title, notice];
@@ -39,7 +39,7 @@ export function Group({ parameters, features }) {
         ${app && instances(app)}
         ${hasLagChart(data.summary) && html`<${Plot} label="Lag" values=${data.summary.trail} />`}
         ${timeline(data, tracker)} ${eventList('Recent changes', 'changes', data.explanation.changes)}
-        ${eventList('History', 'events', data.events)}
+        ${eventList('History', 'events', data.events.rows, historyFooter(data))}
       </div>
     </div>
   `;
@@ -186,14 +186,29 @@ function timeline({ summary, explanation: { decisions } }, tracker) {
   );
 }
 
-/** @type {(title: string, kind: string, lines: string[] | undefined) => unknown} */
-function eventList(title, kind, lines) {
+/** @param {api.Group} group */
+const historyFooter = ({ events, has_older_events }) => [
+  pager(events, 'events'),
+  has_older_events &&
+    html`<footer>
+      <span>For older events, run <code>streamkeeper history --until</code>.</span>
+    </footer>`,
+];
+
+/** Converts the times at the start of an event's line. @param {string} line */
+const inLocalTime = (line) =>
+  line.replace(/^\S+Z {2}(\d+ times until \S+Z)?/, (start) =>
+    start.replace(/\S+Z/g, (utc) => time(Date.parse(utc)).slice(0, 19)),
+  );
+
+/** @type {(title: string, kind: string, lines: string[] | undefined, footer?: unknown) => unknown} */
+function eventList(title, kind, lines, footer) {
   if (!lines?.length) return null;
-  const items = lines.map((line) => html`<li>${line}</li>`);
-  return card(
-    title,
+  const items = lines.map((line) => html`<li>${inLocalTime(line)}</li>`);
+  return card(title, [
     html`<ol class=${kind} tabindex="0">
       ${items}
     </ol>`,
-  );
+    footer,
+  ]);
 }

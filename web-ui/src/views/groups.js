@@ -31,7 +31,7 @@ const COLUMNS = [
     sort: 'state',
     cell: (row) =>
       html`<div class="reason">
-        ${state(row.state)}<span class=${row.is_troubled ? '' : 'muted wide'}>${row.why}</span>
+        ${state(row.state, row.is_troubled)}<span class=${row.is_troubled ? '' : 'muted wide'}>${row.why}</span>
       </div>`,
   },
   { title: 'Members', sort: 'members', kind: 'number wide', cell: (row) => number(row.members) },
@@ -59,7 +59,7 @@ export function Groups({ parameters: { q, type, skip, sort = 'state' }, features
       <h1>Groups</h1>
       ${bootstrapAddress(features)}
     </div>
-    ${notice} ${lowDiskNotice(data.shortage)}
+    ${notice} ${lowDiskNotice(data.shortage)} ${data.hints.map((hint) => html`<p class="notice neutral">${hint}</p>`)}
     ${data.sample_age_ms > STALE_MS && html`<p class="notice warn">This data is ${duration(data.sample_age_ms)} old.</p>`}
     ${!total && getStarted(features)}
     <div class="tiles">

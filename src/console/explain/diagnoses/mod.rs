@@ -1,13 +1,14 @@
-//! Diagnoses of streams groups: a changed topology, mismatched partition counts or a pending shutdown, each with the
-//! steps that resolve it.
+//! Diagnoses, each with the steps that resolve it: a crash loop, and in a streams group a changed topology, mismatched
+//! partition counts or a pending shutdown.
 
+pub(super) mod crash_loop;
 mod topology;
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use streamkeeper_base::types::TimestampMs;
 use streamkeeper_base::types::printable::pluralize;
+use streamkeeper_base::types::{MetadataImage, TimestampMs};
 use streamkeeper_state::coordinator::GroupDescription;
 use streamkeeper_state::coordinator::members::explain::Wait;
 use streamkeeper_state::coordinator::streams::explain::StreamsDetails;
@@ -17,8 +18,8 @@ use super::commands::Commands;
 /// A situation that needs more than one sentence, and what to do about it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Diagnosis {
-    /// `topology_accepted`, `topology_waiting`, `topology_rejected`, `partition_mismatch`, `shutdown_requested` or
-    /// `shutdown_loop`.
+    /// `crash_loop`, `topology_accepted`, `topology_waiting`, `topology_rejected`, `partition_mismatch`,
+    /// `shutdown_requested` or `shutdown_loop`.
     kind: String,
     title: String,
     summary: String,
@@ -52,14 +53,20 @@ struct Application<'a> {
 }
 
 /// Returns the diagnoses of a group, the most urgent first.
-pub(crate) fn of(group: &GroupDescription, commands: &Commands<'_>, now: TimestampMs) -> Vec<Diagnosis> {
-    let Some(streams) = group.streams() else { return Vec::new() };
+pub(crate) fn of(
+    group: &GroupDescription,
+    commands: &Commands<'_>,
+    image: &MetadataImage,
+    now: TimestampMs,
+) -> Vec<Diagnosis> {
+    let crash_loop = crash_loop::diagnosis(&group.stats, image, commands, now);
+    let Some(streams) = group.streams() else { return Vec::from_iter(crash_loop) };
     let has_live_members = group.members.iter().any(|member| !member.has_left());
     let application = Application { streams, has_live_members, commands };
     let shutdown = group.waits.iter().find_map(|wait| shutdown(wait, &application));
     let changes = streams.topology_changes.iter().map(|change| topology::diagnosis(change, &application, now));
     let mismatch = streams.mismatched_topics.as_ref().map(|topics| topology::partition_mismatch(topics, &application));
-    shutdown.into_iter().chain(changes).chain(mismatch).collect()
+    shutdown.into_iter().chain(crash_loop).chain(changes).chain(mismatch).collect()
 }
 
 /// Explains a shutdown request that restarted instances run into, or would.

@@ -1,5 +1,7 @@
 //! Resets the committed offsets of a stopped group in one topic.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use streamkeeper_base::types::{CollectMap, Offset, TimestampMs, TopicPartition};
@@ -23,7 +25,7 @@ struct ResetBody {
     dry_run: bool,
 }
 
-#[derive(Clone, Copy, Deserialize)]
+#[derive(Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Target {
     Earliest,
@@ -32,6 +34,8 @@ enum Target {
     Offset(u64),
     /// The first record at or after this time, or the end of the log.
     Time(u64),
+    /// The offset of each partition in a preview. Other partitions keep theirs.
+    Previewed(BTreeMap<i32, u64>),
 }
 
 /// What a reset does to one partition.
@@ -66,7 +70,7 @@ pub(crate) async fn offsets(call: &Call<'_>) -> HttpResult {
         let log = handle.logs().get(TopicPartition { topic_id: topic.id, partition });
         let bounds = log.as_ref().map(|log| log.bounds());
         let (start, end) = bounds.map_or((0, 0), |bounds| (bounds.log_start.0, bounds.high_watermark.0));
-        let new = body.to.resolve(log.as_deref(), start, end).map_err(unreadable)?;
+        let Some(new) = body.to.resolve(partition, log.as_deref(), start, end).map_err(unreadable)? else { continue };
         if !(start..=end).contains(&new) {
             return Err(HttpError::bad_request(format!(
                 "offset {new} is outside partition {partition} of {}, which starts at {start} and ends at {end}",
@@ -85,9 +89,16 @@ pub(crate) async fn offsets(call: &Call<'_>) -> HttpResult {
 
 impl Target {
     /// `log` is `None` if the partition has never had a record.
-    fn resolve(self, log: Option<&PartitionLog>, start: i64, end: i64) -> Result<i64, ReadError> {
-        let signed = |number| i64::try_from(number).unwrap_or(i64::MAX);
-        Ok(match (self, log) {
+    fn resolve(
+        &self,
+        partition: i32,
+        log: Option<&PartitionLog>,
+        start: i64,
+        end: i64,
+    ) -> Result<Option<i64>, ReadError> {
+        let signed = |number: &u64| i64::try_from(*number).unwrap_or(i64::MAX);
+        Ok(Some(match (self, log) {
+            (Self::Previewed(offsets), _) => return Ok(offsets.get(&partition).map(signed)),
             (Self::Earliest, _) => start,
             (Self::Latest, _) | (Self::Time(_), None) => end,
             (Self::Offset(offset), _) => signed(offset),
@@ -95,6 +106,6 @@ impl Target {
                 let found = log.offset_for_timestamp(TimestampMs(signed(ms)), Offset(end))?;
                 found.map_or(end, |found| found.offset.0)
             }
-        })
+        }))
     }
 }
