@@ -141,6 +141,16 @@ impl SkippedRecord {
     }
 }
 
+impl Action {
+    pub const fn verb(&self) -> &'static str {
+        match self {
+            Self::Pause(_) => "pause",
+            Self::Drain(_) => "drain",
+            Self::Skip(_) => "skip",
+        }
+    }
+}
+
 impl Hold {
     pub fn new(action: Action, reason: &str) -> Self {
         Self { action, duration_ms: None, since: None, until: None, author: String::new(), reason: reason.to_owned() }

@@ -22,9 +22,9 @@ pub fn lag(group: &str, positions: &[String]) -> Option<String> {
     in_partitions(group, "has not caught up on", positions)
 }
 
-pub fn position(topic: &str, Position { partition, offset, is_pending, .. }: &Position, end: i64) -> String {
+pub fn position(topic: &str, Position { partition, offset, pending_producer, .. }: &Position, end: i64) -> String {
     let committed = match offset {
-        _ if *is_pending => "commit pending".to_owned(),
+        _ if pending_producer.is_some() => "commit pending".to_owned(),
         Some(offset) => format!("committed offset {offset}"),
         None => "no committed offset".to_owned(),
     };

@@ -10,11 +10,13 @@ use std::sync::Arc;
 use streamkeeper_base::config::OffsetReset;
 use streamkeeper_base::types::holds::Holds;
 use streamkeeper_base::types::{
-    GroupId, MemberId, MetadataImage, ShareProgress, TimestampMs, TopicId, TopicImage, TopicPartition,
+    GroupId, MemberId, MetadataImage, ProducerId, ShareProgress, TimestampMs, TopicId, TopicImage, TopicPartition,
 };
 
 use super::members::config::group_config;
+use super::members::departures::Stall;
 use super::members::findings::{Findings, NameSample};
+use super::members::history::Totals;
 use super::members::membership::{Assignee, Membership, Summary};
 use super::offsets::fence::Members;
 use super::streams::stats::Health;
@@ -55,6 +57,7 @@ pub struct GroupStats {
     pub obeys_holds: bool,
     /// The number of offsets that were not stored, because they would have undone a reset.
     pub ignored_commit_count: u64,
+    pub totals: Totals,
     /// The topics that the group reads, sorted by name.
     pub inputs: Vec<InputTopic>,
     /// Whether this is a share group that starts at the log start offset where it has no start offset yet.
@@ -77,11 +80,13 @@ pub struct Position {
     pub partition: i32,
     /// The committed offset, or the start offset for a share group.
     pub offset: Option<i64>,
-    /// Whether an open transaction is about to replace `offset`.
-    pub is_pending: bool,
+    /// The wall-clock time of the commit.
+    pub committed_at: Option<TimestampMs>,
+    /// The producer whose open transaction is about to replace `offset`.
+    pub pending_producer: Option<ProducerId>,
     /// The number of records from `offset` on that a share group has already completed.
     pub completed_count: i64,
-    /// The member that chooses where to start. Set only if there is no `offset`, and never in a share group.
+    /// Never set in a share group.
     pub owner: Option<Arc<Owner>>,
 }
 
@@ -137,6 +142,12 @@ impl GroupStats {
         if changes_assignment {
             findings.idle_members = NameSample::default();
         }
+        findings.disconnected_members = soft.presence.disconnected_members(id);
+        let is_current = |stall: &Stall| {
+            let topic = env.image.topic_by_id(stall.partition.topic_id);
+            topic.is_some_and(|topic| !stall.is_over(group.consumed_offset(topic, stall.partition), env.now))
+        };
+        findings.crash_loops = soft.histories(id).flat_map(|it| it.departures.loops()).filter(is_current).collect();
         let health =
             group.kind.as_streams().map(|group| streams::stats::health(id, group, soft, env)).unwrap_or_default();
         let assigned_count: usize = assignees.iter().map(|assignee| assignee.partitions.len()).sum();
@@ -169,6 +180,7 @@ impl GroupStats {
             holds,
             obeys_holds,
             ignored_commit_count: soft.fences.get(id).map_or(0, |fence| fence.ignored_count),
+            totals: soft.histories(id).next().map(|history| history.totals).unwrap_or_default(),
             inputs,
             starts_at_earliest,
             weight: 10 * costly_items + cheap_items + positions_weight,
@@ -187,7 +199,8 @@ impl InputTopic {
     }
 }
 
-/// Collects a group's positions in the partitions that exist. The first position of a partition counts.
+/// Collects a group's positions in the partitions that exist. A committed position precedes an assigned one,
+/// and takes its owner.
 struct Positions<'a> {
     image: &'a MetadataImage,
     topics: BTreeMap<TopicId, InputTopic>,
@@ -207,7 +220,10 @@ impl Positions<'_> {
             let positions = offsets.filter(|committed| committed.offset >= 0).map(|committed| Position {
                 partition: committed.partition,
                 offset: Some(committed.offset),
-                is_pending: !group.pending.is_empty() && group.pending.contains(topic, committed.partition),
+                committed_at: Some(committed.commit_timestamp),
+                pending_producer: Some(&group.pending)
+                    .filter(|it| !it.is_empty())
+                    .and_then(|it| it.producer_of(topic, committed.partition)),
                 ..Position::default()
             });
             self.add(topic, positions);
@@ -246,7 +262,13 @@ impl Positions<'_> {
         let mut inputs: Vec<_> = self.topics.into_values().filter(|input| !input.positions.is_empty()).collect();
         for input in &mut inputs {
             input.positions.sort_by_key(|position| position.partition);
-            input.positions.dedup_by_key(|position| position.partition);
+            input.positions.dedup_by(|next, kept| {
+                let is_same = next.partition == kept.partition;
+                if is_same && kept.owner.is_none() {
+                    kept.owner = next.owner.take();
+                }
+                is_same
+            });
         }
         inputs.sort_by(|first, second| first.topic.name.cmp(&second.topic.name));
         inputs

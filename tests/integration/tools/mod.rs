@@ -10,6 +10,7 @@ mod configs;
 mod deletion;
 mod escapes;
 mod exit_codes;
+mod holds;
 mod incomplete_reads;
 mod json_copy;
 mod log_offsets;

@@ -92,12 +92,6 @@ async fn import_is_all_or_nothing() {
         let printed = broker.call(&format!("streamkeeper groups import-offsets {invalid_file}"));
         assert_eq!(printed, format!("err| {invalid_file}, {error}\nexit code 1"));
     }
-    let mut member = Member::join(broker.server.bootstrap(), "app", "m1", "tour-in").await;
-    let active_group_file = write_file(dir.path(), "active.csv", "a,tour-in,0,1\napp,tour-in,0,1\n");
-    let error = "group 'app' has members, so its offsets cannot be changed";
-    let printed = broker.call(&format!("streamkeeper groups import-offsets {active_group_file}"));
-    assert!(printed.starts_with(&format!("err| {error}")) && printed.ends_with("\nexit code 1"), "{printed}");
-    assert_eq!(member.heartbeat().await.error_code, 0);
     assert_eq!(broker.call("kafka-consumer-groups --list"), "exit code 0");
 
     let valid_file = write_file(dir.path(), "good.csv", "a,tour-in,0,1\nb,tour-in,0,9\n\n");

@@ -81,7 +81,8 @@ async fn is_owner(context: &Context, group_id: &GroupId, partition: TopicPartiti
     if let Some(reader) = readers.get(&key) {
         return reader.ptr_eq(&this);
     }
-    let is_owner = position.and_then(|(_, position)| position.offset).is_none_or(|committed| from.0 >= committed);
+    let is_connected = !group.stats.findings.disconnected_members.first.iter().any(|id| **id == *owner.id);
+    let is_owner = is_connected && position.and_then(|(_, it)| it.offset).is_none_or(|committed| from.0 >= committed);
     if is_owner {
         readers.insert(key, this);
     }

@@ -44,8 +44,13 @@ impl PendingOffsets {
 
     /// Whether the partition has a pending offset under the topic's current id.
     pub(in crate::coordinator) fn contains(&self, topic: &TopicImage, partition: i32) -> bool {
-        let by_producer = self.by_partition.get(&(topic.name.clone(), partition));
-        by_producer.is_some_and(|by_producer| by_producer.values().any(|pending| pending.value.topic_id == topic.id))
+        self.producer_of(topic, partition).is_some()
+    }
+
+    /// A producer that has such an offset.
+    pub(in crate::coordinator) fn producer_of(&self, topic: &TopicImage, partition: i32) -> Option<ProducerId> {
+        let mut by_producer = self.by_partition.get(&(topic.name.clone(), partition))?.iter();
+        by_producer.find(|(_, pending)| pending.value.topic_id == topic.id).map(|(producer_id, _)| *producer_id)
     }
 
     /// Whether the partition has a pending offset under this topic name, for any topic id.
