@@ -24,6 +24,8 @@ fn unit(name: &str) -> &'static str {
         "seconds"
     } else if name.contains("_bytes") || name.ends_with("_log_size") {
         "bytes"
+    } else if name.ends_with("_ratio") {
+        "ratio"
     } else if name.ends_with("_ms") {
         "ms"
     } else {

@@ -50,7 +50,7 @@ The command returns once they have let go of the partitions. The pause lasts unt
     sections: &[("Options", &[GROUP_OPTION, PAUSE_SCOPE, DURATION, REASON_OPTION]), CONNECTION],
     rules: &[NEEDS_GROUP],
     examples: &[
-        ("Pause a group", "billing --reason 'database upgrade'"),
+        ("Pause a group", "billing --reason maintenance"),
         ("Pause one partition for half an hour", "billing --topic orders:2 --for 30m"),
     ],
     read_operands: |options| single_operand(options, GROUP),

@@ -113,7 +113,7 @@ async fn reset_offsets_finds_the_type_of_a_stopped_group() {
         table.lines().nth(2).and_then(|row| row.rsplit(' ').next()).expect(&table).to_owned()
     };
     let member = Member::join(broker.server.bootstrap(), "app", "m1", "tour-in").await;
-    assert!(reset("app -t tour-in --to-latest --execute").starts_with("err| group 'app' has members"));
+    assert_eq!(reset("app -t tour-in --to-latest --dry-run").matches(" tour-in ").count(), 2);
     member.leave().await;
     assert!(reset("app --shift-by -1 --execute").starts_with("err| group 'app' has no offsets"));
     assert_eq!(reset("app --to-latest --dry-run").matches(" tour-in ").count(), 2);

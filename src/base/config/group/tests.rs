@@ -16,7 +16,7 @@ fn error_message(overrides: &[(&str, &str)]) -> Option<String> {
 #[test]
 fn keys_and_defaults_match_kafka_4_4() {
     let kafka_keys = GROUP_KEYS.iter().filter(|key| !key.name.starts_with("streams.topology."));
-    let kafka_keys = kafka_keys.filter(|key| key.name != "restore.unfinished");
+    let kafka_keys = kafka_keys.filter(|key| !["restore.unfinished", "holds"].contains(&key.name));
     assert_eq!(kafka_keys.count(), 27);
     let mut defaults = GroupConfig::effective(&Config::default(), []);
     assert_eq!(defaults.streams_assignor_name.take().as_deref(), Some("highly_available"));

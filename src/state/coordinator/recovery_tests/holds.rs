@@ -99,7 +99,7 @@ fn late_commits_do_not_undo_a_reset() {
         group.hold("");
         group.ms_until(owner, 2);
         group.fetch_offset(other);
-        assert_eq!(group.offset_after(owner, 51), 7, "the owner has not fetched the offset");
+        assert_eq!(group.offset_after(owner, 0), 7, "the owner has not fetched the offset");
         assert_eq!(group.commit(owner).0, ErrorCode::IllegalGeneration, "a transaction must abort");
 
         assert_eq!(group.fetch_offset(owner), 7);

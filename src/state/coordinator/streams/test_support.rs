@@ -42,6 +42,11 @@ impl StreamsGroup {
         self.topology.as_ref()
     }
 
+    /// Whether the group epoch has a drain.
+    pub fn has_drains(&self) -> bool {
+        self.metadata.last_assignment_configs.contains_key(streamkeeper_base::types::holds::HOLDS_CONFIG)
+    }
+
     /// Returns the rack-aware assignment tags as of the group epoch.
     pub fn rack_aware_tags(&self) -> Vec<&str> {
         let tags = self.metadata.last_assignment_configs.get("rack.aware.assignment.tags");
