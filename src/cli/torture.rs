@@ -32,8 +32,8 @@ pub(super) struct TortureArguments {
     #[arg(long, value_name = "CMD")]
     server: Option<String>,
     /// The client workloads to run. Use this for a broker that does not support all of them. The default is all, except
-    /// that with --server, "neighbors" and "schemas" run only if they are listed. For "schemas", the command must also
-    /// start a schema registry on `REGISTRY_PORT`.
+    /// that with --server, "holds", "neighbors" and "schemas" run only if they are listed. For "schemas", the command
+    /// must also start a schema registry on `REGISTRY_PORT`.
     #[arg(long, value_name = "LIST", value_delimiter = ',',
         value_parser = PossibleValuesParser::new(ClientKind::ALL.iter().map(|kind| kind.name())))]
     clients: Vec<String>,

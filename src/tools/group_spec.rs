@@ -127,6 +127,7 @@ const SUBCOMMANDS: &[CommandSpec] = &[
     holds::spec::SKIP,
     holds::spec::DRAIN,
     holds::spec::UNDRAIN,
+    holds::spec::MOVE,
     holds::spec::REMOVE_MEMBER,
     page("delete", "Delete stopped groups and their offsets")
         .takes("<GROUP>...", &[])

@@ -17,10 +17,12 @@ fn run_scenario(protocol: &str, program: Program, variables: &'static [&str]) {
         command
     };
     let mut group = GroupHarness::new(program, broker.bootstrap(), "billing");
-    let groups = |group: &mut GroupHarness, arguments: &str| {
+    let command = |arguments: &str| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
-        group.run(command.arg("groups").args(arguments.split(' ')).args(["-b", broker.bootstrap()]));
+        command.arg("groups").args(arguments.split(' ')).args(["-b", broker.bootstrap()]);
+        command
     };
+    let groups = |group: &mut GroupHarness, arguments: &str| group.run(&mut command(arguments));
     group.create_topic("orders", 4);
     for name in ["anna", "bert"] {
         group.start(name, protocol, "orders", None);
@@ -55,7 +57,7 @@ fn run_scenario(protocol: &str, program: Program, variables: &'static [&str]) {
 
     group.set_producing(true);
     let member_id = group.member_ids().pop().expect("the group has members");
-    groups(&mut group, &format!("drain billing {member_id}"));
+    group.run(command("drain billing").arg(member_id));
     group.wait_for_readers(1);
     groups(&mut group, "undrain billing");
     group.wait_for_readers(2);

@@ -31,6 +31,15 @@ pub enum Action {
     Drain(String),
     /// The group's fetches omit this record.
     Skip(SkippedRecord),
+    /// A task of a streams group runs in this process.
+    Move(MovedTask),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MovedTask {
+    pub subtopology: String,
+    pub partition: i32,
+    pub process_id: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,7 +80,7 @@ impl Holds {
         holds
     }
 
-    /// Completes the new holds, and drops the expired ones. A hold replaces an earlier one with its action and reason.
+    /// Completes the new holds, and drops the expired and the replaced ones.
     ///
     /// # Errors
     /// A message if a record in an unknown topic is to be skipped.
@@ -86,7 +95,7 @@ impl Holds {
                 *id = image.topic(topic).ok_or_else(|| format!("The topic '{topic}' does not exist."))?.id;
             }
             hold.until = hold.duration_ms.take().map(|ms| now.plus_ms(ms)).or(hold.until);
-            stamped.retain(|earlier| (&earlier.action, &earlier.reason) != (&hold.action, &hold.reason));
+            stamped.retain(|earlier| !hold.replaces(earlier));
             stamped.extend(Some(hold).filter(|hold| hold.is_in_force(now)));
         }
         Ok(Self(stamped))
@@ -115,6 +124,10 @@ impl Holds {
     pub fn skips(&self) -> impl Iterator<Item = &SkippedRecord> {
         self.actions().filter_map(|action| if let Action::Skip(record) = action { Some(record) } else { None })
     }
+
+    pub fn moves(&self) -> impl Iterator<Item = &MovedTask> {
+        self.actions().filter_map(|action| if let Action::Move(task) = action { Some(task) } else { None })
+    }
 }
 
 /// The names by which an operator can refer to a member.
@@ -131,7 +144,7 @@ pub struct MemberNames<'a> {
 impl MemberNames<'_> {
     pub fn contains(self, name: &str) -> bool {
         [self.member_id, self.client_id, self.host, self.host.trim_start_matches('/')].contains(&name)
-            || [self.instance_id, self.process_id].contains(&Some(name))
+            || [self.instance_id, self.process_id, self.client_id.split("-StreamThread-").next()].contains(&Some(name))
     }
 }
 
@@ -141,12 +154,29 @@ impl SkippedRecord {
     }
 }
 
+impl MovedTask {
+    /// Parses a task id such as `0_3`.
+    ///
+    /// # Errors
+    /// A message if it is malformed.
+    pub fn parse(task_id: &str, process_id: &str) -> Result<Self, String> {
+        let parts = task_id.rsplit_once('_').and_then(|(id, partition)| Some((id, parse_number(partition).ok()?)));
+        let (subtopology, partition) = parts.ok_or_else(|| format!("'{task_id}' is not a task id such as 0_3"))?;
+        Ok(Self { subtopology: subtopology.to_owned(), partition, process_id: process_id.to_owned() })
+    }
+
+    pub fn task_id(&self) -> String {
+        format!("{}_{}", self.subtopology, self.partition)
+    }
+}
+
 impl Action {
     pub const fn verb(&self) -> &'static str {
         match self {
             Self::Pause(_) => "pause",
             Self::Drain(_) => "drain",
             Self::Skip(_) => "skip",
+            Self::Move(_) => "move",
         }
     }
 }
@@ -154,6 +184,13 @@ impl Action {
 impl Hold {
     pub fn new(action: Action, reason: &str) -> Self {
         Self { action, duration_ms: None, since: None, until: None, author: String::new(), reason: reason.to_owned() }
+    }
+
+    fn replaces(&self, earlier: &Self) -> bool {
+        match (&self.action, &earlier.action) {
+            (Action::Move(task), Action::Move(other)) => task.task_id() == other.task_id(),
+            (action, other) => action == other && self.reason == earlier.reason,
+        }
     }
 
     fn is_in_force(&self, now: TimestampMs) -> bool {
@@ -219,11 +256,12 @@ fn parse_hold(text: &str) -> Result<Hold, String> {
 
 fn parse_action(text: &str) -> Result<Action, String> {
     let (verb, operands) = text.split_once(' ').unwrap_or((text, ""));
-    match verb {
-        "pause" => parse_selection(operands).map(Action::Pause),
-        "drain" if !operands.is_empty() => Ok(Action::Drain(operands.to_owned())),
-        "skip" => parse_record(operands).map(Action::Skip),
-        _ => Err("expected 'pause', 'drain NAME' or 'skip TOPIC:PARTITION:OFFSET'".to_owned()),
+    match (verb, operands.split_once(' ')) {
+        ("pause", _) => parse_selection(operands).map(Action::Pause),
+        ("drain", _) if !operands.is_empty() => Ok(Action::Drain(operands.to_owned())),
+        ("skip", _) => parse_record(operands).map(Action::Skip),
+        ("move", Some((task_id, process_id))) => MovedTask::parse(task_id, process_id).map(Action::Move),
+        _ => Err("expected 'pause', 'drain NAME', 'skip TOPIC:PARTITION:OFFSET' or 'move TASK PROCESS'".to_owned()),
     }
 }
 
@@ -268,6 +306,7 @@ impl fmt::Display for Hold {
                 out.write_str(format!("pause {}", selection.words("+").join(" ")).trim_end())?
             }
             Action::Drain(name) => write!(out, "drain {name}")?,
+            Action::Move(task) => write!(out, "move {} {}", task.task_id(), task.process_id)?,
             Action::Skip(SkippedRecord { topic, topic_id, partition, offset }) => {
                 write!(out, "skip {topic}:{partition}:{offset} {topic_id}")?;
             }
@@ -312,6 +351,8 @@ mod tests {
     fn repeated_hold_replaces_the_earlier_one() {
         assert_eq!(stamped("pause a;since=1;by=x,pause a;for=PT1S", 5), "pause a;since=5;until=1005;by=CN=a OU=b");
         assert_eq!(stamped("pause a;since=1,pause a;since=2;reason=r", 5), "pause a;since=1,pause a;since=2;reason=r");
+        let moves = "move 0_1 a;since=1,move 0_2 a;since=1,move 0_1 b;since=2;reason=r";
+        assert_eq!(stamped(moves, 5), "move 0_2 a;since=1,move 0_1 b;since=2;reason=r");
     }
 
     #[test]
@@ -356,6 +397,8 @@ mod tests {
             "drain",
             "skip a:1",
             "skip a:1:2 x",
+            "move 0_1",
+            "move 0 a",
         ] {
             assert!(text.parse::<Holds>().unwrap_err().starts_with("Invalid hold '"), "{text}");
         }

@@ -40,6 +40,8 @@ pub struct MetadataImage {
     pub group_configs: PersistentMap<GroupId, Arc<BTreeMap<String, String>>>,
     /// The groups whose holds skip a record.
     pub skipping_groups: Arc<BTreeSet<GroupId>>,
+    /// The groups whose holds move a task.
+    pub moving_groups: Arc<BTreeSet<GroupId>>,
     /// The effective dynamic broker configs (resource type `BROKER`). Per-node values override cluster-wide ones.
     pub broker_configs: Arc<BTreeMap<String, String>>,
     /// The dynamic broker configs set for this node.

@@ -40,9 +40,12 @@ impl<'a> Commands<'a> {
         command_line(&options, &[topic])
     }
 
-    pub(super) fn skip(&self, topic: &str, partition: i32, offset: i64) -> Option<String> {
-        let (topic, offset) = (format!("--topic={topic}:{partition}"), offset.to_string());
-        command_line(&["groups", "skip", &topic, "--offset", &offset, "-b", self.bootstrap], &[self.group])
+    /// The offset is a placeholder, because only the application knows which record fails.
+    pub(super) fn skip(&self, partition: &str) -> Option<String> {
+        command_line(
+            &["groups", "skip", &format!("--topic={partition}"), "--offset", "OFFSET", "-b", self.bootstrap],
+            &[self.group],
+        )
     }
 
     pub(super) fn wait_until_empty(&self, session_timeout_ms: i32) -> Option<String> {

@@ -33,6 +33,10 @@ fn describe(Hold { action, since, until, author, reason, .. }: &Hold, wall: Time
     let (what, end) = match action {
         Action::Pause(selection) => (format!("Paused: {}", short(&selection.describe())), "`groups resume`"),
         Action::Drain(name) => (format!("Drained: {}", short(name)), "`groups undrain`"),
+        Action::Move(task) => (
+            format!("Moved: task {} to process {}", short(&task.task_id()), short(&task.process_id)),
+            "`groups move --release` or until that process leaves",
+        ),
         Action::Skip(SkippedRecord { topic, partition, offset, .. }) => {
             (format!("Skipped: offset {offset} of {topic}-{partition}"), "the group commits a later offset")
         }

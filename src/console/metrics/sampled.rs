@@ -69,7 +69,7 @@ families! {
         "Successive owners of a partition that died or left at one committed offset; absent without a crash loop";
     DELETED_UNREAD: gauge["group", "protocol"] = "streamkeeper_group_deleted_unread_offsets",
         "Offsets that were deleted before the group committed them; absent if there are none";
-    HOLDS: gauge["action", "group"] = "streamkeeper_group_holds", "Pauses, drains and skips in force; absent if there are none";
+    HOLDS: gauge["action", "group"] = "streamkeeper_group_holds", "Pauses, drains, skips and moves in force; absent if there are none";
     PAUSED_RETENTION: gauge["group", "protocol"] = "streamkeeper_group_paused_retention_ratio",
         "Share of a topic's retention time or size that the unread records of paused partitions have used up";
     REMOVED_MEMBERS: counter["group", "protocol"] = "streamkeeper_group_removed_members_total",

@@ -81,7 +81,7 @@ fn add_group_metrics(out: &mut Exposition, sample: &Sample) {
     by_group(out.family(sampled::REMOVED_MEMBERS), sample, |group| Some(group.stats.totals.removed_members));
     let mut series = out.family(sampled::HOLDS);
     for GroupSample { stats, .. } in &sample.groups {
-        for verb in ["drain", "pause", "skip"] {
+        for verb in ["drain", "move", "pause", "skip"] {
             if let count @ 1.. = stats.holds.actions().filter(|action| action.verb() == verb).count() {
                 series.add(&[verb, &stats.id], count);
             }

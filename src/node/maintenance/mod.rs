@@ -3,9 +3,9 @@
 
 pub(super) mod compaction;
 pub(super) mod dead_letters;
+mod holds;
 pub(super) mod offsets_topic;
 pub(super) mod retention;
-mod skips;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -113,7 +113,7 @@ pub(super) async fn run(
             run_compaction(&handle, schedules.compaction, cleaner, &space),
             dead_letters::run(&handle),
             offsets_topic::run(&handle, offsets_topic_readers),
-            skips::run(&handle),
+            holds::run(&handle),
             retry_busy_deletes(&handle),
             free_unused_read_buffers(&handle)
         )

@@ -518,7 +518,7 @@ impl StateMachine for Coordinator {
         offsets::expiry::schedule_sweep(&mut soft, env);
         for (group_id, group) in &self.groups {
             self.rebuild_soft_state(&mut soft, env, group_id, &group.kind);
-            offsets::fence::Members { id: group_id, group, image: &env.image }.restore_fence(&mut soft, env);
+            offsets::fence::Members { id: group_id, group, image: &env.image }.restore_fence(&mut soft);
             self.track_stability(&mut soft, group_id.clone(), env.now);
         }
         soft

@@ -140,11 +140,16 @@ pub struct OffsetCommitValue {
     pub metadata: String,
     /// The commit time by the broker's clock.
     pub commit_timestamp: TimestampMs,
-    /// The expiry time, if the client set its own retention time (`OffsetCommit` v2-4).
+    /// The expiry time, if the client set its own retention time (`OffsetCommit` v2-4), or [`Self::RESET_MARK`].
     pub expire_timestamp: Option<TimestampMs>,
     /// Zero if the topic id was unknown.
     pub topic_id: TopicId,
     /// The LSN of the original commit, if it differs from the LSN of this record. A transactional offset is stored when
     /// the transaction ends, but is ordered by the LSN of its `TxnOffsetCommit`.
     pub sent: Option<Lsn>,
+}
+
+impl OffsetCommitValue {
+    /// The `expire_timestamp` of an offset that an operator has set in a running group. It expires like any other.
+    pub const RESET_MARK: TimestampMs = TimestampMs(i64::MAX - 1);
 }

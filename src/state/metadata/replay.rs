@@ -31,10 +31,16 @@ impl ClusterMetadata {
                 } else {
                     image.group_configs.remove(group);
                 }
-                if Holds::stored(image, group).skips().next().is_some() {
-                    Arc::make_mut(&mut image.skipping_groups).insert(group.clone());
-                } else if image.skipping_groups.contains(group) {
-                    Arc::make_mut(&mut image.skipping_groups).remove(group);
+                let holds = Holds::stored(image, group);
+                for (groups, is_listed) in [
+                    (&mut image.skipping_groups, holds.skips().next().is_some()),
+                    (&mut image.moving_groups, holds.moves().next().is_some()),
+                ] {
+                    if is_listed {
+                        Arc::make_mut(groups).insert(group.clone());
+                    } else if groups.contains(group) {
+                        Arc::make_mut(groups).remove(group);
+                    }
                 }
                 self.memory_bytes += self.group_config_bytes(group);
             }

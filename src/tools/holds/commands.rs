@@ -115,7 +115,7 @@ pub(super) fn hold_of(session: &Session, action: Action) -> Result<Hold, ToolErr
     Ok(Hold { duration_ms, ..Hold::new(action, session.options.value(REASON).unwrap_or_default()) })
 }
 
-fn check_has_member(group: &GroupDetails, name: &str) -> Result<(), ToolError> {
+pub(super) fn check_has_member(group: &GroupDetails, name: &str) -> Result<(), ToolError> {
     if group.members.iter().any(|member| has_name(member, name)) {
         return Ok(());
     }

@@ -1,6 +1,7 @@
 //! Acts on a running group through its holds (`base/types/holds.rs`).
 
 mod commands;
+mod move_task;
 mod skip;
 pub(super) mod spec;
 
@@ -16,6 +17,7 @@ use streamkeeper_protocol::consumer::is_standard_assignor;
 use super::ToolError;
 use super::command::Session;
 use super::group_options::FORCE;
+use super::output::eprint_now;
 use super::scope::TopicArgument;
 use super::stop_signals::until_signal;
 
@@ -23,6 +25,10 @@ use super::stop_signals::until_signal;
 const RELEASE_WAIT_MS: i64 = 60_000;
 /// How long the pause for a reset lasts if its command is killed.
 const RESET_PAUSE_MS: i64 = RELEASE_WAIT_MS + 30_000;
+/// A repeated command replaces the pause that a killed one has left, because they have the same reason.
+const RESET_REASON: &str = "reset or skip";
+/// How long a command waits before it says what for.
+const SILENT_WAIT_MS: i64 = 10_000;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// A reset of more partitions pauses their whole topics, which keeps the config small.
 const LISTED_PARTITIONS_MAX: usize = 1_000;
@@ -142,12 +148,10 @@ impl Session {
         if resets.is_empty() {
             return change(self).await;
         }
-        // The reason tells this command's holds from those of another one.
-        let reason = format!("reset or skip {:04x}", streamkeeper_base::types::random_seed() % 0x1_0000);
         let mut paused_count = 0;
         let work = async {
             for RunningReset { group_id, selection } in resets {
-                let hold = Hold::new(Action::Pause(selection.clone()), &reason);
+                let hold = Hold::new(Action::Pause(selection.clone()), RESET_REASON);
                 paused_count += 1;
                 self.add_hold(group_id, Hold { duration_ms: Some(RESET_PAUSE_MS), ..hold }).await?;
             }
@@ -158,8 +162,9 @@ impl Session {
         };
         let result = until_signal(async { Ok::<_, String>(work.await) }).await;
         let mut result = result.unwrap_or_else(|reason| Err(ToolError::failed(reason)));
-        for RunningReset { group_id, .. } in resets.iter().take(paused_count) {
-            result = result.and(self.end_holds(group_id, |hold| hold.reason == reason).await.map(drop));
+        for RunningReset { group_id, selection } in resets.iter().take(paused_count) {
+            let is_own = |hold: &Hold| hold.reason == RESET_REASON && hold.action == Action::Pause(selection.clone());
+            result = result.and(self.end_holds(group_id, is_own).await.map(drop));
         }
         result
     }
@@ -187,8 +192,13 @@ impl Session {
     /// Waits until the members have let go, and the offsets are final.
     async fn await_release(&mut self, group_id: &str, release: Release<'_>) -> Result<(), ToolError> {
         let deadline = self.clock.now().plus_ms(RELEASE_WAIT_MS);
+        let mut report_at = Some(self.clock.now().plus_ms(SILENT_WAIT_MS));
         while let Some(obstacle) = self.obstacle(group_id, release).await? {
-            if self.clock.now() >= deadline && !matches!(release, Release::WarmHandover(_)) {
+            let is_warming_up = matches!(release, Release::WarmHandover(_));
+            if !is_warming_up && report_at.take_if(|at| self.clock.now() >= *at).is_some() {
+                eprint_now(format_args!("Waiting: {obstacle}"));
+            }
+            if self.clock.now() >= deadline && !is_warming_up {
                 return Err(ToolError::failed(format!("after {} s, {obstacle}", RELEASE_WAIT_MS / 1000)));
             }
             tokio::time::sleep(POLL_INTERVAL).await;

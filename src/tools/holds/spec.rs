@@ -1,14 +1,14 @@
 //! The declarations of the commands that act on a running group.
 
 use super::commands::{drain, pause, remove_member, resume, run, undrain};
-use super::skip;
+use super::{move_task, skip};
 use crate::ToolError;
 use crate::common_options::{CONNECTION, GROUP, TOPIC};
 use crate::group_spec::group_tool;
 use crate::operands::single_operand;
 use crate::options::Options;
-use crate::rules::Rule::{self, Required};
-use crate::spec::{CommandSpec, options};
+use crate::rules::Rule::{self, Conflicts, ExactlyOne, Required, Requires};
+use crate::spec::{CommandSpec, Name, options};
 
 options! {
     GROUP_OPTION {
@@ -24,6 +24,8 @@ options! {
         TOPIC: One("topic:partition");
         /// The offset of the record.
         OFFSET = "offset": One("offset");
+        /// Take back all skips of the group.
+        RELEASE: Flag;
     }
     pub(super) DURATION {
         /// End the hold by itself after this time, such as 30m.
@@ -32,6 +34,14 @@ options! {
     pub(super) REASON_OPTION {
         /// Say why. `explain` and the web UI show it.
         REASON = "reason": One("text");
+    }
+    pub(super) MOVE_OPTIONS {
+        /// The task, instead of the TASK argument.
+        TASK = "task": One("id");
+        /// The instance that is to run the task.
+        TO = "to": One("name");
+        /// End the move of TASK, or all moves of the group. The assignor then places the task again.
+        RELEASE = "release": Flag;
     }
     pub(super) MEMBER_OPTION {
         /// The member, instead of the NAME argument.
@@ -76,13 +86,14 @@ The topic and all other readers keep it. The skip ends by itself once the group 
     sections: &[("Options", &[GROUP_OPTION, SKIP_SCOPE, REASON_OPTION]), CONNECTION],
     rules: &[
         NEEDS_GROUP,
-        Required(&[TOPIC], "Missing required --topic, as in --topic orders:2"),
-        Required(&[OFFSET], "Missing required --offset"),
+        Required(&[TOPIC, RELEASE], "Missing required --topic, as in --topic orders:2"),
+        Required(&[OFFSET, RELEASE], "Missing required --offset"),
+        Conflicts(RELEASE, &[TOPIC, OFFSET, REASON]),
     ],
     examples: &[("Skip a record that crashes its consumer", "billing --topic orders:2 --offset 2633")],
     read_operands: |options| single_operand(options, GROUP),
     operands: "<GROUP> --topic <TOPIC:PARTITION> --offset <OFFSET>",
-    main_options: &[TOPIC, OFFSET, REASON],
+    main_options: &[TOPIC, OFFSET, REASON, RELEASE],
     ..group_tool("skip", "Make a group skip one record", |invocation| run(invocation, skip::run))
 };
 
@@ -94,7 +105,7 @@ NAME is a member id, an instance id, a client id, a host or the process id of a 
     sections: &[("Options", &[GROUP_OPTION, MEMBER_OPTION, DURATION, REASON_OPTION]), CONNECTION],
     rules: &[NEEDS_GROUP, NEEDS_MEMBER],
     examples: &[("Drain all members on a host", "billing 10.0.0.7 --reason reboot")],
-    read_operands: group_and_member,
+    read_operands: |options| group_and(options, MEMBER),
     operands: "<GROUP> <NAME>",
     main_options: &[FOR, REASON],
     ..group_tool("drain", "Move the work off a member or a host", |invocation| run(invocation, drain))
@@ -105,9 +116,28 @@ pub(crate) const UNDRAIN: CommandSpec = CommandSpec {
     sections: &[("Options", &[GROUP_OPTION, MEMBER_OPTION]), CONNECTION],
     rules: &[NEEDS_GROUP],
     examples: &[("Give a host work again", "billing 10.0.0.7")],
-    read_operands: group_and_member,
+    read_operands: |options| group_and(options, MEMBER),
     operands: "<GROUP> [NAME]",
     ..group_tool("undrain", "Give drained members work again", |invocation| run(invocation, undrain))
+};
+
+pub(crate) const MOVE: CommandSpec = CommandSpec {
+    about: "Move a task of a streams group to an instance. The command returns when it has warmed up and runs there.
+
+NAME is a member id, an instance id, a client id, a host or a process id. The task stays until it is released, or until the \
+            instance leaves the group.",
+    sections: &[("Options", &[GROUP_OPTION, MOVE_OPTIONS, DURATION, REASON_OPTION]), CONNECTION],
+    rules: &[
+        NEEDS_GROUP,
+        ExactlyOne(&[TO, RELEASE], "Give either --to NAME or --release"),
+        Requires(TO, &[TASK], "Missing required TASK, such as 0_3"),
+        Conflicts(RELEASE, &[FOR, REASON]),
+    ],
+    examples: &[("Move a task", "counts 0_3 --to 10.0.0.7"), ("Let the assignor place it again", "counts 0_3 --release")],
+    read_operands: |options| group_and(options, TASK),
+    operands: "<GROUP> [TASK] <--to <NAME>|--release>",
+    main_options: &[TO, RELEASE, FOR, REASON],
+    ..group_tool("move", "Move a task to an instance", |invocation| run(invocation, move_task::run))
 };
 
 pub(crate) const REMOVE_MEMBER: CommandSpec = CommandSpec {
@@ -118,15 +148,15 @@ NAME is a member id, an instance id, a client id, a host or the process id of a 
     sections: &[("Options", &[GROUP_OPTION, MEMBER_OPTION]), CONNECTION],
     rules: &[NEEDS_GROUP, NEEDS_MEMBER],
     examples: &[("Remove a member", "billing worker-3")],
-    read_operands: group_and_member,
+    read_operands: |options| group_and(options, MEMBER),
     operands: "<GROUP> <NAME>",
     ..group_tool("remove-member", "End a stuck member's session", |invocation| run(invocation, remove_member))
 };
 
-fn group_and_member(options: &mut Options) -> Result<(), ToolError> {
+fn group_and(options: &mut Options, second: Name) -> Result<(), ToolError> {
     if !options.has(GROUP) && !options.positional.is_empty() {
         let group_id = options.positional.remove(0);
         options.add(GROUP, [group_id]);
     }
-    single_operand(options, MEMBER)
+    single_operand(options, second)
 }

@@ -458,17 +458,19 @@ async fn crash_loop_names_its_partition_and_ends_when_the_offset_moves() {
         Crash loop:
           3 owners of orders-2 have died or left within SPAN, the last one AGO. None of them committed past offset 4, so they may fail on a record at or after it.
           What to do:
-            1. Read the error in the application's log, and find its record.
+            1. Read the error in the application's log.
+            2. Look for its record in orders-2.
                streamkeeper consume --partition 2 --from 4 -n 10 --json -b BOOTSTRAP orders
-            2. Fix the application, or skip that record. This skips the first one, so give it the record's offset.
-               streamkeeper groups skip --topic=orders:2 --offset 4 -b BOOTSTRAP shop"]]
+            3. Fix the application, or skip that record.
+               streamkeeper groups skip --topic=orders:2 --offset OFFSET -b BOOTSTRAP shop"]]
     .assert_eq(&Regex::new(r"within \d+ m?s").expect("a valid regex").replace(&section, "within SPAN"));
     let row = r#""why":"Members keep dying while they own orders-2, at or after offset 4","is_troubled":true"#;
     http::get_until(server.http(), "/api/groups", row).await;
     http::get_until(server.http(), "/metrics", "crash_loop_departures{group=\"shop\",protocol=\"streams\"} 3\n").await;
 
-    assert_eq!(run_commands(&section.replace("BOOTSTRAP", server.bootstrap())), 2);
-    assert!(explain(&server, "shop").contains("Skipped: offset 4 of orders-2, by ANONYMOUS@127.0.0.1"));
+    assert_eq!(run_commands(&section.replace("BOOTSTRAP", server.bootstrap()).replace("OFFSET", "4")), 2);
+    let skipped = explain(&server, "shop");
+    assert!(skipped.contains("Skipped: offset 4 of orders-2, by ANONYMOUS@127.0.0.1") && !skipped.contains("dying"));
     commit_offsets(&mut client, "shop", "orders", &[0, 9, 5]).await;
     assert!(!explain(&server, "shop").contains("dying"));
     let metrics =

@@ -67,7 +67,8 @@ fn check_survives(mode: &str, rounds: u64, seed: u64) -> Value {
         panic!("{stderr}{report:#}\nsee {}", kept_dir.display());
     }
     assert_eq!((&report["mode"], &report["rounds"]), (&mode.into(), &rounds.into()));
-    let kinds = Workload::of_all(&mut WorkloadRng::new(0)).answered().into_keys().chain(["schemas", "neighbors"]);
+    let kinds =
+        Workload::of_all(&mut WorkloadRng::new(0)).answered().into_keys().chain(["holds", "schemas", "neighbors"]);
     for kind in kinds {
         assert!(report["answered"][kind].as_u64() > Some(0), "{kind} made no progress: {report:#}");
     }

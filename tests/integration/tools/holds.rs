@@ -113,12 +113,21 @@ async fn only_the_owners_connection_loses_a_skipped_record() {
     let [mut earlier, mut owner, mut later] =
         [connect(bootstrap).await, connect(bootstrap).await, connect(bootstrap).await];
     assert_eq!(fetch(&mut earlier, 0).await, Vec::from_iter(0..12));
-    assert_eq!(fetch(&mut owner, 7).await, [7, 9, 11]);
+    let first_fetch = async {
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        fetch(&mut owner, 7).await
+    };
+    assert_eq!(tokio::join!(fetch(&mut later, 8), first_fetch), (vec![8, 9, 10, 11], vec![7, 9, 11]));
     assert_eq!(fetch(&mut owner, 8).await, [9, 11]);
     assert_eq!(fetch(&mut later, 9).await, [9, 10, 11]);
+    drop((owner, later));
+    let mut reconnected = connect(bootstrap).await;
+    while fetch(&mut reconnected, 9).await != [9, 11] {}
 
     broker.call("streamkeeper groups reset-offsets app --topic tour-in:0 --to-offset 9 --execute");
     http::get_until(broker.server.http(), "/metrics", "group_holds{action=\"skip\",group=\"app\"} 1\n").await;
+    broker.check(&[("streamkeeper groups skip app --release", "exit code 0")]);
+    assert_eq!(fetch(&mut reconnected, 9).await, [9, 10, 11]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -138,6 +147,35 @@ async fn drain_needs_a_member_that_stays() {
     assert_fails(&broker, "remove-member app 127.0.0.1", "'127.0.0.1' names 2 members");
     broker.check(&[("streamkeeper groups remove-member app m2", "exit code 0")]);
     wait_for_tasks(&mut first, 2).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn moved_task_stays_until_it_is_released_or_its_instance_leaves() {
+    let broker = Broker::start().await;
+    let [mut first, mut second] = [run_member(&broker, "m1").await, run_member(&broker, "m2").await];
+    assert_fails(&broker, "move app 0_7 --to m2", "group 'app' runs no task 0_7");
+    assert_fails(&broker, "move app 0_0 --to 127.0.0.1", "'127.0.0.1' names 2 instances");
+    assert_fails(&broker, "move app 0_0 --release", "group 'app' has no move of task 0_0");
+    let move_all = || {
+        for task in ["0_0", "0_1"] {
+            broker.check(&[(&format!("streamkeeper groups move app {task} --to m2"), "exit code 0")]);
+        }
+    };
+    move_all();
+    wait_for_tasks(&mut second, 2).await;
+    http::get_until(broker.server.http(), "/groups/app/explain", "Moved: task 0_1 to process process-of-m2").await;
+    broker.check(&[("streamkeeper groups move app --release", "exit code 0")]);
+    wait_for_tasks(&mut first, 1).await;
+
+    move_all();
+    drop(second);
+    broker.call("streamkeeper groups remove-member app m2");
+    wait_for_tasks(&mut first, 2).await;
+    while broker.call("streamkeeper configs describe group app").contains("move 0_") {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    run_member(&broker, "m2").await;
+    wait_for_tasks(&mut first, 1).await;
 }
 
 #[tokio::test]

@@ -1,10 +1,12 @@
 //! Leaves skipped records out of a group's fetches, as compaction would. Kafka has no counterpart.
 //!
 //! A fetch names no group, and any reader can share the client id and the host of a member. So only one connection counts as
-//! that of the partition's owner: the first with these that reads at or after the group's offset.
+//! that of the partition's owner: the first with these that reads from the group's offset. One that reads from a later offset
+//! counts if it has had no rival for [`RIVAL_WAIT`]. In doubt, a reader gets the record.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -13,15 +15,42 @@ use streamkeeper_base::types::{ErrorCode, GroupId, MemberId, Offset, TopicPartit
 use streamkeeper_batch::{BatchError, RecordShapes, retain, split};
 use streamkeeper_node::Call;
 use streamkeeper_platform::budget::Budget;
+use tokio::time::Instant;
 
 use super::partition::Partition;
 use super::read::PartitionResult;
 use crate::context::Context;
 use crate::recent_fetches::Fetcher;
 
+/// The time that a member has from its assignment to its first fetch.
+const RIVAL_WAIT: Duration = Duration::from_secs(3);
+
 /// The connection on which each member reads a partition with a skipped record.
 #[derive(Debug, Default)]
-pub(crate) struct SkippingReaders(Mutex<BTreeMap<(GroupId, TopicPartition, MemberId), Weak<Fetcher>>>);
+pub(crate) struct SkippingReaders(Mutex<BTreeMap<(GroupId, TopicPartition, MemberId), Readers>>);
+
+#[derive(Debug)]
+struct Readers {
+    owner: Option<Weak<Fetcher>>,
+    /// The connections that may be the owner's. They wait until `decided_at`.
+    rivals: Vec<Weak<Fetcher>>,
+    decided_at: Instant,
+}
+
+impl Readers {
+    fn is_current(&self, now: Instant) -> bool {
+        self.owner.as_ref().map_or(now < self.decided_at + RIVAL_WAIT, |owner| owner.strong_count() > 0)
+    }
+
+    fn is_owner(&mut self, this: &Weak<Fetcher>, is_certain: bool) -> bool {
+        self.rivals.retain(|rival| rival.strong_count() > 0 && !rival.ptr_eq(this));
+        if is_certain || self.rivals.is_empty() && Instant::now() >= self.decided_at {
+            self.owner.get_or_insert_with(|| this.clone());
+        }
+        self.rivals.push(this.clone());
+        self.owner.as_ref().is_some_and(|owner| owner.ptr_eq(this))
+    }
+}
 
 /// Removes the skipped records from `results`. Returns whether a partition must be read again, from a later offset.
 pub(super) async fn apply(
@@ -75,18 +104,28 @@ async fn is_owner(context: &Context, group_id: &GroupId, partition: TopicPartiti
     let mut positions = group.stats.positions();
     let position = positions.find(|(topic, it)| topic.id == partition.topic_id && it.partition == partition.partition);
 
-    let mut readers = context.shared.skipping_readers.0.lock();
-    readers.retain(|(group_id, ..), reader| reader.strong_count() > 0 && image.skipping_groups.contains(group_id));
-    let (key, this) = ((group_id.clone(), partition, owner.id.clone()), Arc::downgrade(&context.fetcher));
-    if let Some(reader) = readers.get(&key) {
-        return reader.ptr_eq(&this);
-    }
+    let committed = position.and_then(|(_, it)| it.offset);
     let is_connected = !group.stats.findings.disconnected_members.first.iter().any(|id| **id == *owner.id);
-    let is_owner = is_connected && position.and_then(|(_, it)| it.offset).is_none_or(|committed| from.0 >= committed);
-    if is_owner {
-        readers.insert(key, this);
-    }
-    is_owner
+
+    let (key, this) = ((group_id.clone(), partition, owner.id.clone()), Arc::downgrade(&context.fetcher));
+    let decided_at = {
+        let (mut all, now) = (context.shared.skipping_readers.0.lock(), Instant::now());
+        all.retain(|(group_id, ..), readers| readers.is_current(now) && image.skipping_groups.contains(group_id));
+        if let Some(owner) = all.get(&key).and_then(|readers| readers.owner.as_ref()) {
+            return owner.ptr_eq(&this);
+        }
+        if !is_connected || Some(from.0) < committed {
+            return false;
+        }
+        let new = Readers { owner: None, rivals: Vec::new(), decided_at: now + RIVAL_WAIT };
+        let readers = all.entry(key.clone()).or_insert(new);
+        if readers.is_owner(&this, Some(from.0) == committed) {
+            return true;
+        }
+        readers.decided_at
+    };
+    tokio::time::sleep_until(decided_at).await;
+    context.shared.skipping_readers.0.lock().get_mut(&key).is_some_and(|readers| readers.is_owner(&this, false))
 }
 
 /// The whole batches of a read, without the skipped records and without a batch that has no other record from `from` on.

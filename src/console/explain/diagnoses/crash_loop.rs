@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use streamkeeper_base::types::holds::Action;
 use streamkeeper_base::types::{MetadataImage, TimestampMs};
 use streamkeeper_state::coordinator::members::departures::Stall;
 use streamkeeper_state::coordinator::stats::GroupStats;
@@ -17,6 +18,10 @@ const NAMED_MAX: usize = 3;
 fn suspects<'a>(stats: &'a GroupStats, image: &'a MetadataImage) -> Vec<(&'a str, &'a Stall)> {
     let with_topic = |stall: &'a Stall| Some((image.topic_name(stall.partition.topic_id)?.as_str(), stall));
     let mut suspects: Vec<_> = stats.findings.crash_loops.iter().filter_map(with_topic).collect();
+    // A skip has ended the loop, unless another member dies.
+    let skips = stats.holds.0.iter().filter(|hold| matches!(hold.action, Action::Skip(_)));
+    let skipped_at = skips.filter_map(|hold| hold.since).max();
+    suspects.retain(|(_, stall)| Some(stall.last_at) > skipped_at);
     suspects.sort_by_key(|(topic, stall)| (Reverse(stall.departure_count), *topic));
     suspects
 }
@@ -57,21 +62,21 @@ pub(super) fn diagnosis(
         summary,
         differences: Vec::new(),
         state_changes: Vec::new(),
-        steps: steps(commands, topic, stall),
+        steps: steps(commands, &suspects),
     })
 }
 
 /// The remedy for a record that the application cannot process.
-fn steps(commands: &Commands<'_>, topic: &str, stall: &Stall) -> Vec<Step> {
-    let Stall { partition, offset, .. } = *stall;
-    vec![
-        Step::new(
-            "Read the error in the application's log, and find its record.",
-            commands.consume(topic, partition.partition, offset),
-        ),
-        Step::new(
-            "Fix the application, or skip that record. This skips the first one, so give it the record's offset.",
-            commands.skip(topic, partition.partition, offset),
-        ),
-    ]
+fn steps(commands: &Commands<'_>, suspects: &[(&str, &Stall)]) -> Vec<Step> {
+    let mut steps = vec![Step::new("Read the error in the application's log.", None)];
+    for (topic, Stall { partition, offset, .. }) in suspects.iter().take(NAMED_MAX) {
+        let text = format!("Look for its record in {topic}-{}.", partition.partition);
+        steps.push(Step::new(text, commands.consume(topic, partition.partition, *offset)));
+    }
+    let partition = match suspects {
+        [(topic, stall)] => format!("{topic}:{}", stall.partition.partition),
+        _ => "TOPIC:PARTITION".to_owned(),
+    };
+    steps.push(Step::new("Fix the application, or skip that record.", commands.skip(&partition)));
+    steps
 }

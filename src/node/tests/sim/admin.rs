@@ -135,13 +135,15 @@ impl Admin {
             groups.find(|(_, is_held)| if ctx.faults_stopped { **is_held } else { ctx.is_one_in(2) })?;
         // A process of a streams group, and the instance of a static member.
         let drain = format!("drain {group}-p{0},drain i{0}", ctx.rng.below(3));
-        let holds = match if ctx.faults_stopped { 0 } else { ctx.rng.below(7) } {
+        let holds = match if ctx.faults_stopped { 0 } else { ctx.rng.below(9) } {
             0 | 1 => String::new(),
             2 => "pause".to_owned(),
             3 => "pause in:0+1;for=PT2S".to_owned(),
             4 => "pause in:1+2 in2".to_owned(),
             5 => format!("{drain},pause in:0"),
-            _ => drain,
+            6 => drain,
+            7 => format!("move 0_0 {group}-p{},move 0_1 {group}-p0", ctx.rng.below(3)),
+            _ => format!("move 0_{} {group}-p1,{drain},pause in:0", ctx.rng.below(2)),
         };
         *is_held = !holds.is_empty();
         ctx.coverage.hit("an operator changes a group's holds");

@@ -194,7 +194,7 @@ impl StreamsChecker {
             check_tasks_exist(member, topology);
         }
         let has_reached_goal = engine.coordinator.soft.pending_moves(&self.group) == Some(&PendingMoves::default());
-        if group.state() == StreamsGroupState::Stable && has_reached_goal && !group.has_drains() {
+        if group.state() == StreamsGroupState::Stable && has_reached_goal && !group.has_placements() {
             check_balance(group, &mut ctx.coverage);
             for tag in group.rack_aware_tags() {
                 check_spread(&members, tag, &mut ctx.coverage);

@@ -100,7 +100,8 @@ impl Copies {
         let can_warm_up = members.iter().all(|member| !application.silent_members.contains(&**member.id));
         let is_highly_available = config.streams_assignor_name.as_deref() == Some(HIGHLY_AVAILABLE);
         // Tasks come and go with the topics, and a drained process gives up its copies.
-        let must_keep = can_warm_up && is_highly_available && group.has_tasks(engine.image()) && !group.has_drains();
+        let must_keep =
+            can_warm_up && is_highly_available && group.has_tasks(engine.image()) && !group.has_placements();
         let mut standby_counts: BTreeMap<WorkUnit, i32> = BTreeMap::new();
         for task in members.iter().flat_map(|member| units(&member.target.standby)) {
             *standby_counts.entry(task).or_default() += 1;

@@ -56,7 +56,10 @@ pub(crate) fn decide(
     }
     let (response, mut accepted_offsets) = commit.evaluate(group_error);
     if is_reset && let Some(members) = members() {
-        members.raise_fence(soft, positions(&accepted_offsets).map(|(topic, partition, _)| (topic, partition)));
+        members.raise_fence(soft, positions(&accepted_offsets));
+        for (_, value) in &mut accepted_offsets {
+            value.expire_timestamp = Some(OffsetCommitValue::RESET_MARK);
+        }
     } else if is_from_member
         && !soft.fences.is_empty()
         && let Some(members) = members()

@@ -19,19 +19,37 @@ use crate::coordinator::{Coordinator, Group, GroupKind, Soft};
 /// The partitions of one group whose offsets an operator has set.
 #[derive(Debug, Default)]
 pub(in crate::coordinator) struct Fence {
-    partitions: BTreeMap<(TopicId, i32), Phase>,
+    partitions: BTreeMap<(TopicId, i32), Reset>,
     /// The members at the time of a reset.
     earlier_members: BTreeSet<MemberId>,
     /// The number of offsets that were not stored.
     pub(in crate::coordinator) ignored_count: u64,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Phase {
-    /// No owner has fetched the new offset. Has the offset that an owner has last tried to commit.
-    Unread(Option<i64>),
-    /// Only the partition's owner may commit.
-    Read,
+/// The fence of one partition. Only its owner may commit.
+#[derive(Debug)]
+struct Reset {
+    /// The operator's offset. A lower one is from before the reset, unless the owner seeks by itself.
+    floor: i64,
+    /// Whether an owner has fetched the offset.
+    is_read: bool,
+    /// The last commit of an owner that was not stored.
+    tried: Option<(String, i64)>,
+}
+
+impl Reset {
+    fn admits(&mut self, owner: &str, offset: i64) -> bool {
+        if self.is_read && offset >= self.floor {
+            return true;
+        }
+        // A stale offset does not move.
+        let tried = self.tried.replace((owner.to_owned(), offset));
+        let seeks = tried.is_some_and(|(member_id, tried)| member_id == owner && tried != offset);
+        if seeks {
+            (self.is_read, self.floor) = (true, i64::MIN);
+        }
+        seeks
+    }
 }
 
 /// A group whose members can be looked up.
@@ -94,30 +112,33 @@ impl Members<'_> {
         Some(if partitions.iter().any(is_in_use) { Err(ErrorCode::RebalanceInProgress) } else { Ok(()) })
     }
 
-    /// Fences partitions that no member has.
-    pub(super) fn raise_fence(self, soft: &mut Soft, partitions: impl Iterator<Item = (TopicId, i32)>) {
+    /// Fences the partitions of these offsets. One that a member has counts as read.
+    pub(super) fn raise_fence(self, soft: &mut Soft, offsets: impl Iterator<Item = (TopicId, i32, i64)>) {
         let fence = soft.fences.entry(self.id.clone()).or_default();
-        fence.partitions.extend(partitions.map(|partition| (partition, Phase::Unread(None))));
-        self.claims(&soft.classic, &mut |member_id, _, _| {
+        let claims = self.claims(&soft.classic, &mut |member_id, _, _| {
             fence.earlier_members.insert(member_id.clone());
-            false
+            true
         });
+        for (topic, partition, floor) in offsets {
+            let is_read = claims.as_ref().is_none_or(|claims| claims.contains(&topic, partition));
+            fence.partitions.insert((topic, partition), Reset { floor, is_read, tried: None });
+        }
     }
 
-    /// After a load, fences the paused partitions that no member has, because an operator may have set their offsets.
-    pub(in crate::coordinator) fn restore_fence(self, soft: &mut Soft, env: &Env) {
-        let holds = Holds::on_assignment(self.image, self.id, env.wall());
-        if holds.is_empty() || self.group.kind.is_empty() {
+    /// After a load, fences the partitions that still have an operator's offset.
+    pub(in crate::coordinator) fn restore_fence(self, soft: &mut Soft) {
+        if self.group.kind.is_empty() {
             return;
         }
-        let Some(claims) = self.claims(&soft.classic, &mut |_, _, _| true) else { return };
         let topics =
-            self.group.offsets.iter().filter_map(|(key, offsets)| Some((self.image.topic(&key.name)?, offsets)));
-        let committed = topics.flat_map(|(topic, offsets)| offsets.map(move |offset| (topic, offset.partition)));
-        let released = committed.filter(|(topic, partition)| {
-            holds.pauses(&topic.name, *partition) && !claims.contains(&topic.id, *partition)
+            self.group.offsets.iter().filter_map(|(key, offsets)| Some((self.image.topic(&key.name)?.id, offsets)));
+        let resets = topics.flat_map(|(topic, offsets)| {
+            offsets.filter(|it| it.is_reset()).map(move |it| (topic, it.partition, it.offset))
         });
-        self.raise_fence(soft, released.map(|(topic, partition)| (topic.id, partition)));
+        let mut resets = resets.peekable();
+        if resets.peek().is_some() {
+            self.raise_fence(soft, resets);
+        }
     }
 
     /// Notes that a client has fetched these offsets. A classic `OffsetFetch` names no member.
@@ -125,10 +146,8 @@ impl Members<'_> {
         let Some(fence) = soft.fences.get_mut(self.id) else { return };
         let claims = self.claims(&soft.classic, &mut |_, client_id, host| (client_id, host) == client);
         for (topic, partition) in claims.iter().flat_map(Partitions::iter) {
-            if let Some(phase) = fence.partitions.get_mut(&(*topic, partition))
-                && fetched.contains(topic, partition)
-            {
-                *phase = Phase::Read;
+            if let Some(reset) = fence.partitions.get_mut(&(*topic, partition)) {
+                reset.is_read |= fetched.contains(topic, partition);
             }
         }
     }
@@ -147,7 +166,7 @@ impl Members<'_> {
             fence.earlier_members.pop_first();
         }
         if fence.earlier_members.is_empty() {
-            fence.partitions.retain(|_, phase| *phase != Phase::Read);
+            fence.partitions.retain(|_, reset| !reset.is_read);
         }
         let claims = self.claims(&soft.classic, &mut |id, _, _| member_id.is_empty() || **id == *member_id);
         let Some(claims) = claims.filter(|_| !fence.partitions.is_empty()) else {
@@ -156,14 +175,8 @@ impl Members<'_> {
         };
 
         for (topic, partition, offset) in offsets {
-            let Some(phase) = fence.partitions.get_mut(&(topic, partition)) else { continue };
-            let is_owner = claims.contains(&topic, partition);
-            if is_owner && let Phase::Unread(tried) = *phase {
-                // An owner that seeks by itself never fetches. A stale offset does not move.
-                let has_moved = tried.is_some_and(|tried| tried != offset);
-                *phase = if has_moved { Phase::Read } else { Phase::Unread(Some(offset)) };
-            }
-            if !is_owner || *phase != Phase::Read {
+            let Some(reset) = fence.partitions.get_mut(&(topic, partition)) else { continue };
+            if !(claims.contains(&topic, partition) && reset.admits(member_id, offset)) {
                 fenced.insert(&topic, partition);
                 fence.ignored_count += 1;
             }

@@ -64,9 +64,14 @@ impl CommittedOffset {
     /// The explicit expiration time, if the client set a retention time.
     pub fn expire_timestamp(&self) -> Option<TimestampMs> {
         match &self.extra {
-            Extra::Metadata(_) => None,
-            Extra::Expiring(expiring) => Some(expiring.expire_timestamp),
+            Extra::Expiring(expiring) if !self.is_reset() => Some(expiring.expire_timestamp),
+            _ => None,
         }
+    }
+
+    /// Whether an operator has set the offset in a running group.
+    pub(super) fn is_reset(&self) -> bool {
+        matches!(&self.extra, Extra::Expiring(it) if it.expire_timestamp == OffsetCommitValue::RESET_MARK)
     }
 }
 

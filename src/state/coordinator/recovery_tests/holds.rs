@@ -118,10 +118,27 @@ fn owner_that_never_fetches_the_offset_commits_once_it_advances() {
 }
 
 #[test]
-fn restart_during_the_pause_keeps_the_fence() {
+fn stale_offset_below_the_new_one_is_ignored_after_the_fetch_too() {
     let (mut group, owner, _) = Group::after_reset(Consumer);
+    group.hold("");
+    group.ms_until(owner, 2);
+    group.fetch_offset(owner);
+    assert_eq!([3, 3].map(|offset| group.offset_after(owner, offset)), [7, 7]);
     group.harness.restart();
-    assert_eq!(group.offset_after(owner, 51), 7);
+    assert_eq!([3, 8].map(|offset| group.offset_after(owner, offset)), [7, 8]);
+}
+
+#[test]
+fn restart_keeps_the_fence() {
+    for holds in ["pause in:0", ""] {
+        let (mut group, owner, _) = Group::after_reset(Consumer);
+        group.hold(holds);
+        group.harness.restart();
+        assert_eq!(group.offset_after(owner, 51), 7);
+        group.hold("");
+        group.ms_until(owner, 2);
+        assert_eq!(group.offset_after(owner, 51), 7);
+    }
 }
 
 #[test]

@@ -26,9 +26,10 @@ impl<'a> NextMetadata<'a> {
         holds: &Holds,
     ) -> Self {
         let mut assignment_configs = config::assignment_configs(config);
-        let drained: Vec<&str> = holds.drained_names().collect();
-        if !drained.is_empty() {
-            assignment_configs.insert(HOLDS_CONFIG.to_owned(), drained.join(","));
+        let moves = holds.moves().map(|task| format!("{} {}", task.task_id(), task.process_id));
+        let placements: Vec<String> = holds.drained_names().map(str::to_owned).chain(moves).collect();
+        if !placements.is_empty() {
+            assignment_configs.insert(HOLDS_CONFIG.to_owned(), placements.join(","));
         }
         Self {
             stored: &group.metadata,

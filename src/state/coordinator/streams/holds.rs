@@ -3,20 +3,20 @@
 //! A task is paused if one of its input partitions is. The stored target keeps it as an active task. Its member has it as a
 //! standby task instead, so that its state stays warm. That needs no new epoch.
 //!
-//! The assignor does not see a drained process. [`Handover`] then leaves each stateful task with that process until the
-//! task's next owner has caught up.
+//! The assignor does not see a drained process, or the replicas of a moved task. A [`Pin`] then overrides where it has put
+//! such a task. In both cases, [`Handover`] leaves a stateful task with its owner until the next one has caught up.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use streamkeeper_base::types::holds::{Holds, MemberNames};
-use streamkeeper_base::types::{MemberId, MetadataImage};
+use streamkeeper_base::types::{MemberId, MetadataImage, ProcessId};
 
 use super::StreamsGroup;
 use super::assignor::{Assignment, GroupSpec, Plan};
 use super::records::{StreamsGroupCurrentMemberAssignmentValue, StreamsGroupTopologyValue};
 use super::target::Candidate;
-use super::tasks::{TaskSet, Tasks};
+use super::tasks::{Role, SubtopologyId, TaskSet, Tasks};
 use crate::coordinator::consumer::Partitions;
 
 /// What a member is to run of its target.
@@ -41,7 +41,7 @@ pub(super) fn unpaused<'a>(
     unpaused
 }
 
-/// Marks the paused tasks and the drained processes of the assignor's input.
+/// Marks the paused and the moved tasks, and the drained processes of the assignor's input.
 pub(super) fn mark(
     candidates: &mut BTreeMap<MemberId, Candidate<'_>>,
     group: &StreamsGroup,
@@ -59,6 +59,8 @@ pub(super) fn mark(
     let drained: BTreeSet<_> = named.map(|(_, candidate)| &candidate.metadata.process_id).collect();
     for candidate in candidates.values_mut() {
         candidate.is_drained = drained.contains(&candidate.metadata.process_id);
+        let moved = holds.moves().filter(|task| task.process_id == candidate.metadata.process_id.as_str());
+        candidate.moved_in = moved.map(|task| (task.subtopology.as_str().into(), task.partition)).collect();
         let Some(target) = candidate.target else { continue };
         let warmups = candidate.current.map(|current| &current.assigned.warmup);
         candidate.paused =
@@ -68,17 +70,88 @@ pub(super) fn mark(
     }
 }
 
-/// The drained members, each with the stateful tasks that it is to keep until their next owners have caught up.
+/// A task that an operator has moved to a process.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Pin {
+    task: (SubtopologyId, i32),
+    process_id: ProcessId,
+    /// The members whose targets have the task, with its owner last.
+    holders: Vec<MemberId>,
+}
+
+impl Pin {
+    /// The moves of existing tasks to processes that can take them.
+    pub(super) fn all(candidates: &BTreeMap<MemberId, Candidate<'_>>, spec: &GroupSpec) -> Vec<Self> {
+        let eligible = || candidates.iter().filter(|(member_id, _)| spec.members.contains_key(*member_id));
+        let moves = eligible().flat_map(|(_, it)| it.moved_in.iter().map(|task| (task, &it.metadata.process_id)));
+        let moves = moves.filter(|((id, partition), _)| {
+            spec.subtopologies.get(*id).is_some_and(|subtopology| *partition < subtopology.task_count)
+        });
+        let pins = moves.collect::<BTreeMap<_, _>>().into_iter().map(|((id, partition), process_id)| {
+            let roles = eligible().filter_map(|(member_id, it)| Some((member_id, it.target?.by_role())));
+            let roles = roles.flat_map(|(member_id, roles)| roles.map(|(role, tasks)| (role, tasks, member_id)));
+            let mut holders: Vec<_> = roles.filter(|(_, tasks, _)| tasks.contains(id, partition)).collect();
+            holders.sort_by_key(|(role, ..)| *role == Role::Active);
+            let holders = holders.into_iter().map(|(.., member_id)| member_id.clone()).collect();
+            Self { task: (id.clone(), partition), process_id: process_id.clone(), holders }
+        });
+        pins.collect()
+    }
+
+    /// Whether this moves `task` out of the process `process_id`.
+    pub(super) fn takes_from(&self, process_id: &ProcessId, task: (&str, i32)) -> bool {
+        (&*self.task.0, self.task.1) == task && self.process_id != *process_id
+    }
+
+    /// Makes the task look new to the assignor, so that it fills the gap that the task has left and moves no other.
+    pub(super) fn hide(&self, spec: &mut GroupSpec) {
+        for member in spec.members.values_mut() {
+            let target = member.target.iter_mut().flat_map(|it| [&mut it.active, &mut it.standby, &mut it.warmup]);
+            for tasks in target.chain([&mut member.active, &mut member.standby, &mut member.warmup]) {
+                tasks.remove(&self.task.0, self.task.1);
+            }
+            member.task_offsets.remove(&self.task);
+            member.task_end_offsets.remove(&self.task);
+        }
+    }
+
+    /// Makes the task active in its process. Its standbys stay with members that have its state, if there are enough.
+    pub(super) fn apply(self, assignment: &mut Assignment, spec: &GroupSpec) {
+        let Self { task: (id, partition), process_id, mut holders } = self;
+        let mut standby_count = 0;
+        for (member_id, tasks) in assignment.iter_mut() {
+            let is_standby = tasks.standby.remove(&id, partition);
+            standby_count += usize::from(is_standby);
+            if is_standby | tasks.active.remove(&id, partition) | tasks.warmup.remove(&id, partition) {
+                holders.push(member_id.clone());
+            }
+        }
+        let process_of = |member_id: &MemberId| spec.members.get(member_id).map(|member| &member.process_id);
+        let threads = assignment.iter_mut().filter(|(member_id, _)| process_of(member_id) == Some(&process_id));
+        let owner = threads.min_by_key(|(member_id, tasks)| {
+            (holders.iter().position(|holder| holder == *member_id).unwrap_or(usize::MAX), tasks.active.len())
+        });
+        owner.expect("the process has a member").1.active.insert(&id, partition);
+
+        let mut processes = BTreeSet::from([Some(&process_id)]);
+        for member_id in holders.iter().filter(|holder| processes.insert(process_of(holder))).take(standby_count) {
+            assignment.entry(member_id.clone()).or_default().standby.insert(&id, partition);
+        }
+    }
+}
+
+/// The stateful tasks that members are to keep until their next owners have caught up. Each drained member has an entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Handover(pub(super) BTreeMap<MemberId, TaskSet>);
 
 impl Handover {
-    /// Adds the drained members to a plan. `caught_up` returns the replicas of a member that have caught up.
+    /// Adds the kept tasks to a plan. `caught_up` returns the replicas of a member that have caught up.
     pub(super) fn apply<'a>(self, plan: &mut Plan, spec: &GroupSpec, caught_up: impl Fn(&MemberId) -> &'a TaskSet) {
-        let mut kept_by_member = Assignment::new();
-        for (drained_id, tasks) in self.0 {
-            let kept = &mut kept_by_member.entry(drained_id).or_default().active;
-            for ((member_id, member), assigned) in spec.members.iter().zip(plan.assignment.values_mut()) {
+        let mut kept_by_member: BTreeMap<MemberId, TaskSet> = BTreeMap::new();
+        for (owner_id, tasks) in self.0 {
+            let kept = kept_by_member.entry(owner_id).or_default();
+            let members = spec.members.iter().zip(plan.assignment.values_mut());
+            for ((member_id, member), assigned) in members.take_while(|_| !tasks.is_empty()) {
                 let cold = assigned.active.intersection(&tasks).difference(caught_up(member_id));
                 for (id, partition) in cold.iter().filter(|_| !member.is_silent) {
                     assigned.active.remove(id, partition);
@@ -91,7 +164,11 @@ impl Handover {
                 }
             }
         }
-        plan.assignment.append(&mut kept_by_member);
+        for (owner_id, kept) in kept_by_member {
+            let assigned = plan.assignment.entry(owner_id).or_default();
+            assigned.active.extend(&kept);
+            assigned.standby = assigned.standby.difference(&kept);
+        }
     }
 }
 

@@ -10,7 +10,7 @@ use super::assignor::{Assignment, BuiltIn, GroupSpec, MemberSpec, Plan, Subtopol
 use super::config::AssignorKind;
 use super::configure::ConfiguredTopology;
 use super::group::NO_TOPOLOGY_EPOCH;
-use super::holds::Handover;
+use super::holds::{Handover, Pin};
 use super::records::{
     StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMemberMetadataValue, StreamsGroupMetadataValue,
 };
@@ -54,6 +54,8 @@ pub(super) struct Candidate<'a> {
     pub(super) target: Option<&'a Tasks>,
     /// The active tasks of `target` that a hold keeps from running. They count as the member's, so that they stay.
     pub(super) paused: TaskSet,
+    /// The tasks that an operator has moved to the member's process.
+    pub(super) moved_in: TaskSet,
     pub(super) is_drained: bool,
     pub(super) task_offsets: Option<&'a Arc<TaskOffsets>>,
     pub(super) task_end_offsets: Option<&'a Arc<TaskOffsets>>,
@@ -70,6 +72,7 @@ pub struct AssignorInput {
     spec: GroupSpec,
     /// In the order of the members of `spec`.
     uncopied: Vec<Uncopied>,
+    pins: Vec<Pin>,
     handover: Handover,
 }
 
@@ -97,12 +100,18 @@ impl AssignorInput {
 
     /// Runs an assignor, whose plan must list every member of its input.
     pub(crate) fn plan<E>(mut self, assignor: impl FnOnce(&GroupSpec) -> Result<Plan, E>) -> Result<Plan, E> {
-        let handover = std::mem::take(&mut self.handover);
+        let (pins, handover) = (std::mem::take(&mut self.pins), std::mem::take(&mut self.handover));
         let restores = self.spec.members.keys().zip(&self.uncopied).filter(|_| !handover.0.is_empty());
         let restores: BTreeMap<_, _> =
             restores.map(|(id, member)| (id.clone(), Arc::clone(&member.restores))).collect();
-        let spec = self.into_spec();
+        let mut spec = self.into_spec();
+        for pin in &pins {
+            pin.hide(&mut spec);
+        }
         let mut plan = assignor(&spec)?;
+        for pin in pins {
+            pin.apply(&mut plan.assignment, &spec);
+        }
         handover.apply(&mut plan, &spec, |id| &restores.get(id).expect("each member has its restores").caught_up);
         Ok(plan)
     }
@@ -134,6 +143,7 @@ pub(super) fn candidates<'a>(
             current: group.current.get(member_id),
             target: group.target_of(member_id),
             paused: TaskSet::default(),
+            moved_in: TaskSet::default(),
             is_drained: false,
             task_offsets: soft_member.map(|member| &member.task_offsets),
             task_end_offsets: soft_member.map(|member| &member.task_end_offsets),
@@ -277,15 +287,19 @@ pub(super) fn input(
     };
     // Only such assignors follow the progress of warm-up tasks.
     let may_warm_up = AssignorKind::of(config) != AssignorKind::Immediate && spec.settings.num_warmup_replicas > 0;
-    let is_stateful = |id: &str, _| may_warm_up && spec.subtopologies.get(id).is_some_and(|it| it.is_stateful);
-    let drained = candidates.iter().filter(|(_, candidate)| candidate.is_drained && candidate.runs_topology());
-    let kept = drained.map(|(member_id, candidate)| {
-        let tasks =
-            candidate.target.filter(|_| !candidate.is_unresponsive).map(|target| target.active.filter(is_stateful));
+    let is_stateful = |id: &str| may_warm_up && spec.subtopologies.get(id).is_some_and(|it| it.is_stateful);
+    let pins = Pin::all(candidates, &spec);
+    let kept = candidates.iter().filter(|(_, it)| it.runs_topology() && (it.is_drained || !pins.is_empty()));
+    let kept = kept.map(|(member_id, candidate)| {
+        let leaves = |id: &str, partition| {
+            let is_moved = pins.iter().any(|pin| pin.takes_from(&candidate.metadata.process_id, (id, partition)));
+            is_stateful(id) && (candidate.is_drained || is_moved)
+        };
+        let tasks = candidate.target.filter(|_| !candidate.is_unresponsive).map(|target| target.active.filter(leaves));
         (member_id.clone(), tasks.unwrap_or_default())
     });
     let handover = Handover(kept.collect());
-    AssignorInput { spec, uncopied: eligible.map(|(_, candidate)| candidate.uncopied()).collect(), handover }
+    AssignorInput { spec, uncopied: eligible.map(|(_, candidate)| candidate.uncopied()).collect(), pins, handover }
 }
 
 /// The error for a failed assignor. Like Kafka's, it has no message.

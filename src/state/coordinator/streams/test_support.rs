@@ -42,8 +42,8 @@ impl StreamsGroup {
         self.topology.as_ref()
     }
 
-    /// Whether the group epoch has a drain.
-    pub fn has_drains(&self) -> bool {
+    /// Whether the group epoch has a drain or a move.
+    pub fn has_placements(&self) -> bool {
         self.metadata.last_assignment_configs.contains_key(streamkeeper_base::types::holds::HOLDS_CONFIG)
     }
 

@@ -27,7 +27,7 @@ pub(super) struct Member {
     pub(super) partitions: Vec<i32>,
     pub(super) instance_id: Option<String>,
     /// The last heartbeat received no response.
-    is_in_doubt: bool,
+    pub(super) is_in_doubt: bool,
 }
 
 impl Member {

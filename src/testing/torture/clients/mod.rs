@@ -8,6 +8,7 @@ mod consumer;
 mod members;
 mod monitor;
 mod offsets;
+mod operator;
 mod producer;
 mod queue;
 mod reader;
@@ -152,6 +153,8 @@ pub enum ClientKind {
     Classic,
     /// A member of a share group.
     Queue,
+    /// An operator who pauses a running group and sets its offsets.
+    Holds,
     /// A client of the schema registry.
     Schemas,
     /// A transactional producer and a consumer group whose names may be maximal. Also enables the bad neighbors.
@@ -170,11 +173,12 @@ impl ClientKind {
         Self::Consumers,
         Self::Classic,
         Self::Queue,
+        Self::Holds,
         Self::Schemas,
         Self::Neighbors,
     ];
-    /// The well-behaved clients that need only the Kafka protocol, which are all but the last two.
-    pub const KAFKA: &[Self] = Self::ALL.split_at(Self::ALL.len() - 2).0;
+    /// The well-behaved clients that need only the Kafka protocol, which are all but the last three.
+    pub const KAFKA: &[Self] = Self::ALL.split_at(Self::ALL.len() - 3).0;
 
     /// The kind's name in command-line options and reports.
     #[must_use]
@@ -189,6 +193,7 @@ impl ClientKind {
             Self::Consumers => "consumers",
             Self::Classic => "classic",
             Self::Queue => "queue",
+            Self::Holds => "holds",
             Self::Schemas => "schemas",
             Self::Neighbors => "neighbors",
         }
@@ -232,6 +237,7 @@ impl ClientKind {
                 members.map(|member| -> Box<dyn DynWorker> { Box::new(member) }).collect()
             }
             Self::Queue => vec![Box::new(queue::Queue::new(base_timestamp, rng.split()))],
+            Self::Holds => vec![Box::new(operator::Operator::new(rng.split()))],
             Self::Schemas => vec![Box::new(schemas::Schemas::new(variation.has_data_contracts, rng.split()))],
             Self::Neighbors => {
                 let names = variation.neighbor_names.unwrap_or(Names::Short);

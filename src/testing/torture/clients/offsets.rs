@@ -29,7 +29,7 @@ pub(super) struct Offsets {
 /// The identity under which offsets are committed.
 #[derive(Clone, Copy)]
 pub(super) enum Committer<'a> {
-    /// An admin client, for a group without members.
+    /// An admin client, for paused partitions or a group without members.
     Admin,
     /// A member id and its epoch or generation.
     Member(&'a str, i32),
@@ -49,35 +49,45 @@ impl Offsets {
         let metadata = "x".repeat(self.rng.len_below(40));
         let mut after = self.committed.acked().clone();
         let first = self.partitions.start;
-        let mut partitions = Vec::new();
-        for index in self.rng.some_of(self.partitions.end - first) {
-            let partition = first + index;
-            after.insert(partition, (self.commit_count, metadata.clone()));
-            partitions.push(message!(OffsetCommitRequestPartition {
-                partition_index: partition,
-                committed_offset: self.commit_count,
-                committed_metadata: Some(metadata.as_str().into()),
-            }));
-        }
-
-        let topic = message!(OffsetCommitRequestTopic { name: self.topic.as_str().into(), partitions: partitions });
-        let mut request = message!(OffsetCommitRequest {
-            group_id: self.group.as_str().into(),
-            generation_id_or_member_epoch: -1,
-            topics: vec![topic],
-        });
-        if let Committer::Member(member, epoch) = committer {
-            request.member_id = member.into();
-            request.generation_id_or_member_epoch = epoch;
-        }
+        let changed = self.rng.some_of(self.partitions.end - first).into_iter();
+        let changed: Committed = changed.map(|index| (first + index, (self.commit_count, metadata.clone()))).collect();
+        after.extend(changed.clone());
 
         self.committed.begin_write(after);
-        let response = broker.call(&request, 9).await?;
+        let response = broker.call(&self.request(&changed, committer), 9).await?;
         for result in response.topics.iter().flat_map(|topic| &topic.partitions) {
             check_error(&self.location(), result.error_code)?;
         }
         self.committed.acknowledge();
         Ok(())
+    }
+
+    /// A request that would undo the last commit, if that was applied.
+    pub(super) fn late_commit(&self, committer: Committer<'_>) -> OffsetCommitRequest {
+        let changed = self.committed.acked().iter().filter(|(_, (offset, _))| *offset == self.commit_count);
+        self.request(&changed.map(|(partition, _)| (*partition, (0, String::new()))).collect(), committer)
+    }
+
+    fn request(&self, offsets: &Committed, committer: Committer<'_>) -> OffsetCommitRequest {
+        let partitions = offsets.iter().map(|(partition, (offset, metadata))| {
+            message!(OffsetCommitRequestPartition {
+                partition_index: *partition,
+                committed_offset: *offset,
+                committed_metadata: Some(metadata.as_str().into()),
+            })
+        });
+        let topic =
+            message!(OffsetCommitRequestTopic { name: self.topic.as_str().into(), partitions: partitions.collect() });
+        let (member_id, epoch) = match committer {
+            Committer::Admin => ("", -1),
+            Committer::Member(member_id, epoch) => (member_id, epoch),
+        };
+        message!(OffsetCommitRequest {
+            group_id: self.group.as_str().into(),
+            member_id: member_id.into(),
+            generation_id_or_member_epoch: epoch,
+            topics: vec![topic],
+        })
     }
 
     fn location(&self) -> String {

@@ -115,6 +115,7 @@ fn candidates<'p>(view: &HeartbeatView<'p, 'p>, plan: &'p HeartbeatPlan<'p>) -> 
         current: Some(&plan.member.current),
         target: plan.member.target,
         paused: TaskSet::default(),
+        moved_in: TaskSet::default(),
         is_drained: false,
         task_offsets: plan.offsets.offsets.as_ref().or(stored_offsets),
         task_end_offsets: plan.offsets.end_offsets.as_ref().or(stored_end_offsets),

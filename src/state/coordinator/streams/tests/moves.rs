@@ -552,3 +552,46 @@ fn standby_shows_the_lag_at_its_report_until_it_has_stood_still_for_two_interval
         script.command("wait 15000");
     }
 }
+
+#[test]
+fn moved_task_warms_up_and_no_other_task_moves() {
+    let mut script = start(4, &["streams.num.standby.replicas=0"]);
+    let caught_up = ["offsets=0:0:100;0:1:100;0:2:100;0:3:100", "ends=0:0:100;0:1:100;0:2:100;0:3:100"];
+    let settle = |script: &mut Script| {
+        for member in ["A", "B"].repeat(3) {
+            heartbeat(script, member, &[]);
+            heartbeat(script, member, &["own"]);
+        }
+    };
+    heartbeat(&mut script, "B", &caught_up);
+    settle(&mut script);
+    let before = script.streams_group().target_of("A").unwrap().clone();
+    let (_, partition) = before.active.iter().next().unwrap();
+    heartbeat(&mut script, "B", &[&format!("offsets=0:{partition}:5"), &format!("ends=0:{partition}:100")]);
+
+    script.harness.set_group_config("g", "holds", &format!("move 0_{partition} pB,move 0_9 pB,move 1_0 pC"));
+    settle(&mut script);
+    assert_eq!(script.streams_group().target_of("A"), Some(&before));
+    assert_eq!((active_count(&script, "B"), script.streams_group().target_of("B").unwrap().warmup.len()), (2, 1));
+
+    heartbeat(&mut script, "B", &[&format!("offsets=0:{partition}:95")]);
+    settle(&mut script);
+    let after = script.streams_group().target_of("A").unwrap();
+    assert_eq!(after.active, before.active.filter(|_, other| other != partition));
+    assert_eq!((active_count(&script, "B"), after.warmup.len(), moves(&script).count()), (3, 0, 0));
+
+    script.harness.set_group_config("g", "holds", "");
+    settle(&mut script);
+    assert_eq!(script.streams_group().target_of("A").unwrap().warmup.len(), 1);
+}
+
+#[test]
+fn task_that_moves_to_its_standby_leaves_a_standby_behind() {
+    let mut script = start(1, &["streams.num.standby.replicas=1"]);
+    heartbeat(&mut script, "B", &["offsets=0:0:100", "ends=0:0:100"]);
+    run(&mut script, "J C pC offsets= ends=; assign");
+    script.harness.set_group_config("g", "holds", "move 0_0 pB");
+    heartbeat(&mut script, "B", &[]);
+    let counts = ["A", "B", "C"].map(|id| script.streams_group().target_of(id).unwrap());
+    assert_eq!(counts.map(|tasks| (tasks.active.len(), tasks.standby.len())), [(0, 1), (1, 0), (0, 0)]);
+}

@@ -1,4 +1,5 @@
-//! Ends the skip of a record once its group has committed a later offset, or the record is gone.
+//! Ends the skip of a record once its group has committed a later offset, or the record is gone. Ends the move of a task
+//! once its process has left.
 
 use std::time::Duration;
 
@@ -18,7 +19,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) async fn run(handle: &Handle) {
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
-        for group_id in Clone::clone(&handle.image().skipping_groups).iter() {
+        let image = handle.image();
+        for group_id in image.skipping_groups.union(&image.moving_groups) {
             // The next check tries again.
             let _ = end_passed(handle, group_id).await;
         }
@@ -30,7 +32,14 @@ async fn end_passed(handle: &Handle, group_id: &GroupId) -> Result<(), Unavailab
     let Holds(mut holds) = Holds::stored(&image, group_id);
     let group = handle.call(|to| Call::explain(to, group_id.clone())).await?;
     holds.retain(|Hold { action, until, .. }| {
-        let Action::Skip(skip) = action else { return false };
+        let skip = match action {
+            Action::Pause(_) | Action::Drain(_) => return false,
+            Action::Move(task) => {
+                let mut members = group.iter().filter_map(|group| group.streams()).flat_map(|group| &group.members);
+                return !members.any(|member| member.metadata.process_id.as_str() == task.process_id);
+            }
+            Action::Skip(skip) => skip,
+        };
         let partition = TopicPartition { topic_id: skip.topic_id, partition: skip.partition };
         let mut positions = group.iter().flat_map(|group| group.stats.positions());
         let position = positions.find(|(topic, it)| topic.id == skip.topic_id && it.partition == skip.partition);
