@@ -92,7 +92,7 @@ The topic and all other readers keep it. The skip ends by itself once the group 
     ],
     examples: &[("Skip a record that crashes its consumer", "billing --topic orders:2 --offset 2633")],
     read_operands: |options| single_operand(options, GROUP),
-    operands: "<GROUP> --topic <TOPIC:PARTITION> --offset <OFFSET>",
+    operands: "<GROUP> -t <T:P> --offset <OFFSET>",
     main_options: &[TOPIC, OFFSET, REASON, RELEASE],
     ..group_tool("skip", "Make a group skip one record", |invocation| run(invocation, skip::run))
 };
@@ -135,7 +135,7 @@ NAME is a member id, an instance id, a client id, a host or a process id. The ta
     ],
     examples: &[("Move a task", "counts 0_3 --to 10.0.0.7"), ("Let the assignor place it again", "counts 0_3 --release")],
     read_operands: |options| group_and(options, TASK),
-    operands: "<GROUP> [TASK] <--to <NAME>|--release>",
+    operands: "<GROUP> <TASK> --to <NAME>",
     main_options: &[TO, RELEASE, FOR, REASON],
     ..group_tool("move", "Move a task to an instance", |invocation| run(invocation, move_task::run))
 };

@@ -105,6 +105,7 @@ fn late_commits_do_not_undo_a_reset() {
         assert_eq!(group.fetch_offset(owner), 7);
         assert_eq!(group.offset_after(owner, 8), 8);
         assert_eq!(group.offset_after(other, 40), 8);
+        assert_eq!(group.offset_after(owner, 2), 2, "the owner has gone back by itself");
         assert_eq!(group.commit(owner).0, ErrorCode::None);
     }
 }
