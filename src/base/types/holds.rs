@@ -303,7 +303,7 @@ impl fmt::Display for Hold {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.action {
             Action::Pause(selection) => {
-                out.write_str(format!("pause {}", selection.words("+").join(" ")).trim_end())?
+                out.write_str(format!("pause {}", selection.words("+").join(" ")).trim_end())?;
             }
             Action::Drain(name) => write!(out, "drain {name}")?,
             Action::Move(task) => write!(out, "move {} {}", task.task_id(), task.process_id)?,

@@ -89,6 +89,14 @@ impl LagCause {
     }
 }
 
+fn deleted_unread(partition: &InputPartition) -> String {
+    format!(
+        "The log starts {} after the committed offset, so those records were deleted before the group committed them. A \
+         consumer that resumes there falls back to auto.offset.reset.",
+        pluralize(partition.deleted_count(), "offset")
+    )
+}
+
 /// Returns the causes of a group's lag, the one with the most lag first, after any loss of records. A share group has
 /// none. Only the partitions that `is_examined` accepts count.
 pub(crate) async fn causes(
@@ -150,11 +158,7 @@ pub(crate) async fn causes(
                 name_transaction(handle, OPEN_TRANSACTION, |state| state.topics.iter().any(has_partition)).await?
             }
             Kind::NotFetched => not_fetched(partition, fetch, handle.now()),
-            Kind::Deleted => format!(
-                "The log starts {} after the committed offset, so those records were deleted before the group committed \
-                 them. A consumer that resumes there falls back to auto.offset.reset.",
-                pluralize(partition.deleted_count(), "offset")
-            ),
+            Kind::Deleted => deleted_unread(partition),
             Kind::NotCommitted => {
                 let is_streams = owner.is_some_and(|owner| is_kafka_streams(group, owner));
                 let mut sentences = vec![if is_streams { STREAMS_COMMIT } else { NOT_COMMITTED }];

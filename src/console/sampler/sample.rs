@@ -258,8 +258,8 @@ impl GroupSample {
             let config = TopicConfig::from_metadata(handle.config(), image, topic);
             let Some(logs) = topics.get(&topic.name).filter(|_| config.is_delete()) else { continue };
             let paused = positions.iter().filter(|it| self.stats.holds.pauses(&topic.name, it.partition));
-            let lags = paused.filter_map(|it| Some((self.partition_lag(logs, it)?.lag, logs.log(it.partition)?)));
-            retention.extend(lags.filter(|(lag, _)| *lag > 0).map(|(lag, log)| {
+            let backlogs = paused.filter_map(|it| Some((self.partition_lag(logs, it)?.lag, logs.log(it.partition)?)));
+            retention.extend(backlogs.filter(|(lag, _)| *lag > 0).map(|(lag, log)| {
                 let unread_bytes = log.bytes as f64 * lag as f64 / (log.end - log.start) as f64;
                 (config.retention_ms, unread_bytes / config.retention_bytes as f64)
             }));

@@ -147,9 +147,9 @@ pub(crate) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
 
 fn instance_names(group: &GroupDescription, events: &[Event]) -> BTreeMap<String, String> {
     let causes = group.history.decisions.iter().flat_map(|entry| &entry.causes).filter(|_| group.streams().is_some());
-    let named: BTreeSet<&str> = causes.map(Cause::text).collect();
+    let member_ids: BTreeSet<&str> = causes.map(Cause::text).collect();
     let names = events.iter().filter_map(|Event { details, .. }| {
-        let member_id = details.get("member_id").filter(|id| named.contains(id.as_str()))?;
+        let member_id = details.get("member_id").filter(|id| member_ids.contains(id.as_str()))?;
         Some((member_id.clone(), instance_name(details.get("client_id")?, member_id)))
     });
     names.collect()

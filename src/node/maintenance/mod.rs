@@ -118,7 +118,7 @@ pub(super) async fn run(
             free_unused_read_buffers(&handle)
         )
     };
-    stop.run_until_cancelled(tasks).await;
+    stop.run_until_cancelled(Box::pin(tasks)).await;
     retention.finish().await;
 }
 

@@ -146,10 +146,10 @@ impl Session {
         change: impl AsyncFnOnce(&mut Self) -> Result<(), ToolError>,
     ) -> Result<(), ToolError> {
         if resets.is_empty() {
-            return change(self).await;
+            return Box::pin(change(self)).await;
         }
         let mut paused_count = 0;
-        let work = async {
+        let work = Box::pin(async {
             for RunningReset { group_id, selection } in resets {
                 let hold = Hold::new(Action::Pause(selection.clone()), RESET_REASON);
                 paused_count += 1;
@@ -159,7 +159,7 @@ impl Session {
                 self.await_release(group_id, Release::Partitions(selection)).await?;
             }
             change(self).await
-        };
+        });
         let result = until_signal(async { Ok::<_, String>(work.await) }).await;
         let mut result = result.unwrap_or_else(|reason| Err(ToolError::failed(reason)));
         for RunningReset { group_id, selection } in resets.iter().take(paused_count) {

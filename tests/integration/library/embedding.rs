@@ -100,7 +100,7 @@ async fn dropped_member_leaves_and_a_watch_reports_it() {
     let mut first = host.join("first").await.expect("a member");
     assert_eq!(host.poll_for(1, &mut first).await.len(), 2);
     let mut second = host.join("second").await.expect("a member");
-    std::thread::spawn(move || drop(first)).join().expect("no panic");
+    std::thread::Builder::new().spawn(move || drop(first)).expect("a thread").join().expect("no panic");
     assert_eq!(host.poll_for(1, &mut second).await.len(), 2);
 
     host.coordinator.close().await.expect("a clean shutdown");
@@ -134,7 +134,7 @@ async fn member_of_a_caller_that_is_dropped_on_a_plain_thread_is_removed_within_
     let [first, second] = ["first", "second"].map(|name| connect(name).expect("no panic"));
     heartbeat(&first, "first", 0).await;
     let mut response = heartbeat(&second, "second", 0).await;
-    std::thread::spawn(move || drop(first)).join().expect("no panic");
+    std::thread::Builder::new().spawn(move || drop(first)).expect("a thread").join().expect("no panic");
     for _ in 0..12 {
         host.clock.advance(Duration::from_millis(500));
         response = heartbeat(&second, "second", response.member_epoch).await;

@@ -109,15 +109,16 @@ async fn only_the_owners_connection_loses_a_skipped_record() {
     }
     wait_for_tasks(&mut task_count, 2).await;
 
+    let all: Vec<i64> = (0..12).collect();
     // All three have the member's client id and host.
     let [mut earlier, mut owner, mut later] =
         [connect(bootstrap).await, connect(bootstrap).await, connect(bootstrap).await];
-    assert_eq!(fetch(&mut earlier, 0).await, Vec::from_iter(0..12));
+    assert_eq!(fetch(&mut earlier, 0).await, all);
     let first_fetch = async {
         tokio::time::sleep(Duration::from_millis(200)).await;
         fetch(&mut owner, 7).await
     };
-    assert_eq!(tokio::join!(fetch(&mut later, 8), first_fetch), (Vec::from_iter(0..12), vec![7, 9, 11]));
+    assert_eq!(tokio::join!(fetch(&mut later, 8), first_fetch), (all, vec![7, 9, 11]));
     assert_eq!(fetch(&mut owner, 8).await, [9, 11]);
     assert_eq!(fetch(&mut later, 9).await, [9, 10, 11]);
     drop((owner, later));

@@ -10,6 +10,7 @@ use streamkeeper_base::types::holds::{Holds, MemberNames};
 use super::records::{ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue};
 use super::{ConsumerGroup, Partitions};
 use crate::Env;
+use crate::coordinator::members::partitions::PartitionEpochs;
 
 /// The part of a member's target that is not paused.
 pub(super) fn unpaused<'a>(target: &'a Partitions, env: &Env, group_id: &str) -> Cow<'a, Partitions> {
@@ -38,7 +39,7 @@ impl ConsumerGroup {
     pub(in crate::coordinator) fn claimed_partitions(
         assignments: &[&ConsumerGroupCurrentMemberAssignmentValue],
     ) -> Partitions {
-        let claims = assignments.iter().flat_map(|current| current.claims()).flat_map(|claims| claims.iter());
+        let claims = assignments.iter().flat_map(|current| current.claims()).flat_map(PartitionEpochs::iter);
         claims.map(|(topic, partition, _)| (*topic, partition)).collect()
     }
 }

@@ -3,8 +3,8 @@
 //! A task is paused if one of its input partitions is. The stored target keeps it as an active task. Its member has it as a
 //! standby task instead, so that its state stays warm. That needs no new epoch.
 //!
-//! The assignor does not see a drained process, or the replicas of a moved task. A [`Pin`] then overrides where it has put
-//! such a task. In both cases, [`Handover`] leaves a stateful task with its owner until the next one has caught up.
+//! The assignor does not see a drained process or a moved task, which its [`Pin`] places afterwards. In both cases,
+//! [`Handover`] leaves a stateful task with its owner until the next one has caught up.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,10 +13,10 @@ use streamkeeper_base::types::holds::{Holds, MemberNames};
 use streamkeeper_base::types::{MemberId, MetadataImage, ProcessId};
 
 use super::StreamsGroup;
-use super::assignor::{Assignment, GroupSpec, Plan};
+use super::assignor::{GroupSpec, Plan};
 use super::records::{StreamsGroupCurrentMemberAssignmentValue, StreamsGroupTopologyValue};
 use super::target::Candidate;
-use super::tasks::{Role, SubtopologyId, TaskSet, Tasks};
+use super::tasks::{ActiveTasks, Role, SubtopologyId, TaskSet, Tasks};
 use crate::coordinator::consumer::Partitions;
 
 /// What a member is to run of its target.
@@ -103,40 +103,58 @@ impl Pin {
         (&*self.task.0, self.task.1) == task && self.process_id != *process_id
     }
 
-    /// Makes the task look new to the assignor, so that it fills the gap that the task has left and moves no other.
+    /// Takes the task out of the assignor's input. Tasks are numbered without gaps, so the last one gets its number. Pins
+    /// must be hidden in descending order, and applied in ascending order.
     pub(super) fn hide(&self, spec: &mut GroupSpec) {
+        let (id, partition) = &self.task;
+        let task_count = &mut spec.subtopologies.get_mut(id).expect("the task exists").task_count;
+        *task_count -= 1;
+        let last = *task_count;
         for member in spec.members.values_mut() {
             let target = member.target.iter_mut().flat_map(|it| [&mut it.active, &mut it.standby, &mut it.warmup]);
             for tasks in target.chain([&mut member.active, &mut member.standby, &mut member.warmup]) {
-                tasks.remove(&self.task.0, self.task.1);
+                tasks.remove(id, *partition);
+                renumber(tasks, id, last, *partition);
             }
-            member.task_offsets.remove(&self.task);
-            member.task_end_offsets.remove(&self.task);
+            for offsets in [&mut member.task_offsets, &mut member.task_end_offsets] {
+                offsets.remove(&self.task);
+                let renumbered = offsets.remove(&(id.clone(), last));
+                offsets.extend(renumbered.map(|offset| (self.task.clone(), offset)));
+            }
         }
     }
 
     /// Makes the task active in its process. Its standbys stay with members that have its state, if there are enough.
-    pub(super) fn apply(self, assignment: &mut Assignment, spec: &GroupSpec) {
-        let Self { task: (id, partition), process_id, mut holders } = self;
-        let mut standby_count = 0;
-        for (member_id, tasks) in assignment.iter_mut() {
-            let is_standby = tasks.standby.remove(&id, partition);
-            standby_count += usize::from(is_standby);
-            if is_standby | tasks.active.remove(&id, partition) | tasks.warmup.remove(&id, partition) {
-                holders.push(member_id.clone());
+    pub(super) fn apply(self, plan: &mut Plan, spec: &mut GroupSpec) {
+        let Self { task: (id, partition), process_id, holders } = self;
+        let subtopology = spec.subtopologies.get_mut(&id).expect("the task exists");
+        let planned = plan.assignment.values_mut().flat_map(|it| [&mut it.active, &mut it.standby, &mut it.warmup]);
+        for tasks in planned.chain(plan.moves.iter_mut().flat_map(|moves| moves.promotions.values_mut())) {
+            renumber(tasks, &id, partition, subtopology.task_count);
+        }
+        subtopology.task_count += 1;
+
+        let mut members: Vec<_> = spec.members.iter().zip(plan.assignment.values_mut()).collect();
+        members.sort_by_cached_key(|((member_id, _), tasks)| {
+            let rank = holders.iter().position(|holder| holder == *member_id).unwrap_or(usize::MAX);
+            (rank, tasks.active.len() + tasks.standby.len())
+        });
+        let mut standby_count = if subtopology.is_stateful { spec.settings.num_standby_replicas } else { 0 };
+        let mut processes = BTreeSet::new();
+        for ((_, member), tasks) in members.into_iter().filter(|((_, it), _)| processes.insert(&it.process_id)) {
+            if member.process_id == process_id {
+                tasks.active.insert(&id, partition);
+            } else if standby_count > 0 {
+                standby_count -= 1;
+                tasks.standby.insert(&id, partition);
             }
         }
-        let process_of = |member_id: &MemberId| spec.members.get(member_id).map(|member| &member.process_id);
-        let threads = assignment.iter_mut().filter(|(member_id, _)| process_of(member_id) == Some(&process_id));
-        let owner = threads.min_by_key(|(member_id, tasks)| {
-            (holders.iter().position(|holder| holder == *member_id).unwrap_or(usize::MAX), tasks.active.len())
-        });
-        owner.expect("the process has a member").1.active.insert(&id, partition);
+    }
+}
 
-        let mut processes = BTreeSet::from([Some(&process_id)]);
-        for member_id in holders.iter().filter(|holder| processes.insert(process_of(holder))).take(standby_count) {
-            assignment.entry(member_id.clone()).or_default().standby.insert(&id, partition);
-        }
+fn renumber(tasks: &mut TaskSet, id: &SubtopologyId, from: i32, to: i32) {
+    if tasks.remove(id, from) {
+        tasks.insert(id, to);
     }
 }
 
@@ -181,7 +199,7 @@ impl StreamsGroup {
     ) -> Partitions {
         let mut partitions = Partitions::default();
         for (topic, readers) in self.readers.iter().filter_map(|(name, readers)| Some((image.topic(name)?, readers))) {
-            let tasks = assignments.iter().flat_map(|current| current.claims()).flat_map(|claims| claims.iter());
+            let tasks = assignments.iter().flat_map(|current| current.claims()).flat_map(ActiveTasks::iter);
             let read = tasks.filter(|(subtopology, ..)| readers.contains(subtopology));
             partitions.insert_all(&topic.id, read.map(|(_, partition, _)| partition));
         }

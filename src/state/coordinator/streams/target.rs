@@ -105,12 +105,12 @@ impl AssignorInput {
         let restores: BTreeMap<_, _> =
             restores.map(|(id, member)| (id.clone(), Arc::clone(&member.restores))).collect();
         let mut spec = self.into_spec();
-        for pin in &pins {
+        for pin in pins.iter().rev() {
             pin.hide(&mut spec);
         }
         let mut plan = assignor(&spec)?;
         for pin in pins {
-            pin.apply(&mut plan.assignment, &spec);
+            pin.apply(&mut plan, &mut spec);
         }
         handover.apply(&mut plan, &spec, |id| &restores.get(id).expect("each member has its restores").caught_up);
         Ok(plan)

@@ -586,6 +586,22 @@ fn moved_task_warms_up_and_no_other_task_moves() {
 }
 
 #[test]
+fn moved_tasks_leave_the_others_to_all_processes() {
+    let mut script = start(4, &["streams.assignor.name=sticky"]);
+    script.harness.set_group_config("g", "holds", "move 0_0 pA,move 0_2 pA");
+    run(&mut script, "J C pC offsets= ends=; assign");
+    let target = |id| script.streams_group().target_of(id).unwrap().active.of_key("0").iter().copied();
+    let mut all: Vec<i32> = ["A", "B", "C"].into_iter().flat_map(target).collect();
+    all.sort_unstable();
+    assert_eq!(all, [0, 1, 2, 3]);
+    assert_eq!(target("A").filter(|partition| partition % 2 == 0).count(), 2);
+
+    script.harness.set_group_config("g", "holds", "move 0_0 pA");
+    heartbeat(&mut script, "A", &[]);
+    assert_eq!(["A", "B", "C"].map(|id| active_count(&script, id)), [2, 1, 1]);
+}
+
+#[test]
 fn task_that_moves_to_its_standby_leaves_a_standby_behind() {
     let mut script = start(1, &["streams.num.standby.replicas=1"]);
     heartbeat(&mut script, "B", &["offsets=0:0:100", "ends=0:0:100"]);
