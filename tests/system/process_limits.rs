@@ -85,6 +85,9 @@ fn huge_input_under_a_memory_limit_gives_a_short_error() {
 fn torture_passes_with_fewer_connections_than_it_has_neighbors() {
     let mut command = Command::new("prlimit");
     command.args(["--nofile=200:200", env!("CARGO_BIN_EXE_streamkeeper"), "torture", "--mode=power", "--rounds=2"]);
+    // The seed's choices depend on the list of clients.
+    command
+        .arg("--clients=offsets,producer,table,transactions,topics,streams,consumers,classic,queue,schemas,neighbors");
     let output = command.arg("--seed=2268969276895141706").output().expect("prlimit starts");
     let report = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success() && report.contains("bad neighbors 1"), "{output:?}");
