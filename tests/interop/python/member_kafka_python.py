@@ -4,7 +4,7 @@ from typing import Any
 
 from kafka import KafkaConsumer
 from kafka.coordinator.assignors.range import RangePartitionAssignor
-from kafka.errors import CommitFailedError
+from kafka.errors import CommitFailedError, KafkaConnectionError
 
 import member
 
@@ -31,7 +31,10 @@ consumer.subscribe(**({"pattern": member.TOPICS} if member.TOPICS.startswith("^"
 # Fetch metadata first. A leader that discovers its topics late rejoins, and loses that join if it outlasts a poll.
 consumer.topics()
 while not member.should_leave.is_set():
-    records = consumer.poll(member.POLL_MS)
+    try:
+        records = consumer.poll(member.POLL_MS)
+    except KafkaConnectionError:
+        continue  # The broker is restarting.
     member.report_assigned(consumer.assignment())
     member.report_read({partition: [record.offset for record in batch] for partition, batch in records.items()})
     if records and not member.AUTO_COMMIT:
