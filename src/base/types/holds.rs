@@ -60,23 +60,16 @@ pub struct Selection(pub BTreeMap<String, BTreeSet<i32>>);
 pub struct Holds(pub Vec<Hold>);
 
 impl Holds {
-    /// The group's holds, including expired ones.
-    pub fn stored(image: &MetadataImage, group: &str) -> Self {
-        // The text was validated when it was set.
-        image.group_config(group, HOLDS_CONFIG).and_then(|text| text.parse().ok()).unwrap_or_default()
-    }
-
-    /// The holds that are in force at the wall-clock time `now`.
+    /// The group's holds that are in force at the wall-clock time `now`.
     pub fn of(image: &MetadataImage, group: &str, now: TimestampMs) -> Self {
-        let mut holds = Self::stored(image, group);
-        holds.0.retain(|hold| hold.is_in_force(now));
-        holds
+        let stored = image.holds.get(group).into_iter().flat_map(|holds| &holds.0);
+        Self(stored.filter(|hold| hold.is_in_force(now)).cloned().collect())
     }
 
     /// Those of them that change what members are assigned.
     pub fn on_assignment(image: &MetadataImage, group: &str, now: TimestampMs) -> Self {
-        let mut holds = Self::stored(image, group);
-        holds.0.retain(|hold| hold.is_in_force(now) && !matches!(hold.action, Action::Skip(_)));
+        let mut holds = Self::of(image, group, now);
+        holds.0.retain(|hold| !matches!(hold.action, Action::Skip(_)));
         holds
     }
 

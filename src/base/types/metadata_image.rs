@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::holds::Holds;
 use super::{ClusterId, GroupId, Lsn, PersistentMap, TopicId, TopicName, TopicPartition};
 
 /// The lowest leader epoch that a broker issues. It is far above the epochs of a Kafka cluster, which count from 0.
@@ -38,10 +39,10 @@ pub struct MetadataImage {
     pub topics_by_id: PersistentMap<TopicId, Arc<TopicImage>>,
     /// Group config overrides (resource type `GROUP`).
     pub group_configs: PersistentMap<GroupId, Arc<BTreeMap<String, String>>>,
+    /// The holds in these configs, including expired ones.
+    pub holds: PersistentMap<GroupId, Holds>,
     /// The groups whose holds skip a record.
     pub skipping_groups: Arc<BTreeSet<GroupId>>,
-    /// The groups whose holds move a task.
-    pub moving_groups: Arc<BTreeSet<GroupId>>,
     /// The effective dynamic broker configs (resource type `BROKER`). Per-node values override cluster-wide ones.
     pub broker_configs: Arc<BTreeMap<String, String>>,
     /// The dynamic broker configs set for this node.

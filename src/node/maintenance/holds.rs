@@ -20,16 +20,17 @@ pub(super) async fn run(handle: &Handle) {
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let image = handle.image();
-        for group_id in image.skipping_groups.union(&image.moving_groups) {
-            // The next check tries again.
-            let _ = end_passed(handle, group_id).await;
+        for (group_id, holds) in image.holds.iter() {
+            if holds.actions().any(|action| matches!(action, Action::Skip(_) | Action::Move(_))) {
+                // The next check tries again.
+                let _ = end_passed(handle, group_id, holds.0.clone()).await;
+            }
         }
     }
 }
 
-async fn end_passed(handle: &Handle, group_id: &GroupId) -> Result<(), Unavailable> {
+async fn end_passed(handle: &Handle, group_id: &GroupId, mut holds: Vec<Hold>) -> Result<(), Unavailable> {
     let image = handle.image();
-    let Holds(mut holds) = Holds::stored(&image, group_id);
     let group = handle.call(|to| Call::explain(to, group_id.clone())).await?;
     holds.retain(|Hold { action, until, .. }| {
         let skip = match action {

@@ -8,7 +8,7 @@ use streamkeeper_protocol::member_epoch::LEAVE_STATIC_EPOCH;
 use super::members::departures::Stall;
 use super::members::history::{Cause, History, HistoryEntry};
 use super::streams::tasks::TaskSet;
-use super::{Coordinator, Group, GroupKind, GroupType, Record, Soft, classic, streams};
+use super::{Coordinator, Group, GroupKind, GroupType, Record, Soft, classic};
 use crate::Env;
 
 impl Coordinator {
@@ -114,7 +114,7 @@ impl Group {
                 owned.map(|(&topic_id, partition, _)| TopicPartition { topic_id, partition }).collect()
             }
             GroupKind::Streams(group) if group.epoch_of(member_id) != LEAVE_STATIC_EPOCH => {
-                streams::stats::partitions_of(group, member_id, &env.image)
+                group.claimed_partitions(&env.image, group.current.get(member_id))
             }
             _ => Vec::new(),
         }

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use streamkeeper_base::types::holds::Holds;
-use streamkeeper_base::types::{Lsn, TopicId, TopicImage, TopicName};
+use streamkeeper_base::types::holds::{HOLDS_CONFIG, Holds};
+use streamkeeper_base::types::{GroupId, Lsn, MetadataImage, TopicId, TopicImage, TopicName};
 
 use super::configs::merged_broker_configs;
 use super::memory::topic_bytes;
@@ -31,17 +31,7 @@ impl ClusterMetadata {
                 } else {
                     image.group_configs.remove(group);
                 }
-                let holds = Holds::stored(image, group);
-                for (groups, is_listed) in [
-                    (&mut image.skipping_groups, holds.skips().next().is_some()),
-                    (&mut image.moving_groups, holds.moves().next().is_some()),
-                ] {
-                    if is_listed {
-                        Arc::make_mut(groups).insert(group.clone());
-                    } else if groups.contains(group) {
-                        Arc::make_mut(groups).remove(group);
-                    }
-                }
+                index_holds(image, group);
                 self.memory_bytes += self.group_config_bytes(group);
             }
             Record::BrokerConfig { default, value } => self.put_broker_configs(*default, value.as_ref()),
@@ -125,5 +115,20 @@ impl CollisionIndex {
                 self.0.remove(&key);
             }
         }
+    }
+}
+
+fn index_holds(image: &mut MetadataImage, group: &GroupId) {
+    // The text was validated when it was set.
+    let holds: Holds = image.group_config(group, HOLDS_CONFIG).and_then(|text| text.parse().ok()).unwrap_or_default();
+    if holds.skips().next().is_some() {
+        Arc::make_mut(&mut image.skipping_groups).insert(group.clone());
+    } else if image.skipping_groups.contains(group) {
+        Arc::make_mut(&mut image.skipping_groups).remove(group);
+    }
+    if holds.is_empty() {
+        image.holds.remove(group);
+    } else {
+        image.holds.insert(group.clone(), holds);
     }
 }

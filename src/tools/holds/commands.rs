@@ -79,17 +79,8 @@ pub(super) async fn drain(session: &mut Session, group: GroupDetails) -> Result<
 }
 
 pub(super) async fn undrain(session: &mut Session, group: GroupDetails) -> Result<(), ToolError> {
-    let group_id = &group.group.group_id;
     let name = session.options.value(MEMBER).map(str::to_owned);
-    let is_selected =
-        |hold: &Hold| matches!(&hold.action, Action::Drain(it) if name.as_ref().is_none_or(|name| name == it));
-    let ended = session.end_holds(group_id, is_selected).await?;
-    if let Some(name) = name.filter(|_| ended.is_empty()) {
-        let text = format!("group '{group_id}' has no drain of '{name}'; without NAME, all its drains end");
-        return Err(ToolError::failed(text));
-    }
-    session.output.note(format_args!("Ended {}.", pluralize(ended.0.len(), "drain")));
-    Ok(())
+    session.release(&group.group.group_id, "drain", name).await
 }
 
 pub(super) async fn remove_member(session: &mut Session, mut group: GroupDetails) -> Result<(), ToolError> {

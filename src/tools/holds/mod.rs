@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use streamkeeper_base::types::ErrorCode;
 use streamkeeper_base::types::holds::{Action, Hold, Holds, MemberNames, Selection};
-use streamkeeper_base::types::printable::shell_quoted;
+use streamkeeper_base::types::printable::{pluralize, shell_quoted};
 use streamkeeper_client::admin::{GroupDetails, GroupState, GroupType, MemberDetails, TopicPartition};
 use streamkeeper_protocol::consumer::is_standard_assignor;
 
@@ -187,6 +187,24 @@ impl Session {
             self.admin.remove_holds(group_id, &holds).await?;
         }
         Ok(holds)
+    }
+
+    /// Ends the group's holds of one kind, or only those of one member or task.
+    async fn release(&mut self, group_id: &str, verb: &str, subject: Option<String>) -> Result<(), ToolError> {
+        let subject_of = |hold: &Hold| match &hold.action {
+            Action::Drain(name) => Some(name.clone()),
+            Action::Move(task) => Some(task.task_id()),
+            Action::Pause(_) | Action::Skip(_) => None,
+        };
+        let is_selected =
+            |hold: &Hold| hold.action.verb() == verb && (subject.is_none() || subject_of(hold) == subject);
+        let ended = self.end_holds(group_id, is_selected).await?;
+        if let Some(subject) = subject.filter(|_| ended.is_empty()) {
+            let text = format!("group '{group_id}' has no {verb} of '{subject}'; omit it to end all its {verb}s");
+            return Err(ToolError::failed(text));
+        }
+        self.output.note(format_args!("Ended {}.", pluralize(ended.0.len(), verb)));
+        Ok(())
     }
 
     /// Waits until the members have let go, and the offsets are final.

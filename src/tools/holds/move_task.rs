@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use streamkeeper_base::types::holds::{Action, Hold, MovedTask};
-use streamkeeper_base::types::printable::pluralize;
+use streamkeeper_base::types::holds::{Action, MovedTask};
 use streamkeeper_client::admin::{GroupDetails, GroupState, MemberDetails};
 
 use super::commands::{check_has_member, hold_of};
@@ -17,7 +16,7 @@ pub(super) async fn run(session: &mut Session, mut group: GroupDetails) -> Resul
     let group_id = &group.group.group_id.clone();
     let task_id = session.options.value(TASK).map(str::to_owned);
     let Some(name) = session.options.value(TO).map(str::to_owned) else {
-        return release(session, group_id, task_id).await;
+        return session.release(group_id, "move", task_id).await;
     };
     if group.topology.is_none() {
         let text = format!("group '{group_id}' is not a streams group, so it has no tasks; use `groups drain`");
@@ -65,16 +64,4 @@ async fn check_can_take(session: &mut Session, group: &GroupDetails, task: &Move
         return Err(ToolError::failed("that instance is drained; end the drain with `groups undrain`"));
     }
     Ok(holds.moves().any(|moved| moved == task))
-}
-
-async fn release(session: &mut Session, group_id: &str, task_id: Option<String>) -> Result<(), ToolError> {
-    let is_selected =
-        |hold: &Hold| matches!(&hold.action, Action::Move(it) if task_id.as_ref().is_none_or(|id| *id == it.task_id()));
-    let ended = session.end_holds(group_id, is_selected).await?;
-    if let Some(task_id) = task_id.filter(|_| ended.is_empty()) {
-        let text = format!("group '{group_id}' has no move of task {task_id}; without TASK, all its moves end");
-        return Err(ToolError::failed(text));
-    }
-    session.output.note(format_args!("Ended {}.", pluralize(ended.0.len(), "move")));
-    Ok(())
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use streamkeeper_base::types::TopicId;
 use streamkeeper_base::types::holds::{Action, SkippedRecord};
-use streamkeeper_base::types::printable::{pluralize, printable_json};
+use streamkeeper_base::types::printable::printable_json;
 use streamkeeper_client::admin::{GroupDetails, GroupType, Isolation, TopicPartition};
 use streamkeeper_client::records::{FetchedRecord, RecordReader, Visit};
 
@@ -20,9 +20,7 @@ use crate::{ToolError, json_record};
 pub(super) async fn run(session: &mut Session, group: GroupDetails) -> Result<(), ToolError> {
     let group_id = group.group.group_id.clone();
     let Some(offset) = session.options.number::<i64>(OFFSET)? else {
-        let ended = session.end_holds(&group_id, |hold| matches!(hold.action, Action::Skip(_))).await?;
-        session.output.note(format_args!("Ended {}.", pluralize(ended.0.len(), "skip")));
-        return Ok(());
+        return session.release(&group_id, "skip", None).await;
     };
     let topics = parse_topics(session.options.values(TOPIC))?;
     let Ok([partition]) = <[_; 1]>::try_from(Vec::from_iter(session.partitions_of(&topics).await?)) else {

@@ -156,7 +156,7 @@ async fn moved_task_stays_until_it_is_released_or_its_instance_leaves() {
     let [mut first, mut second] = [run_member(&broker, "m1").await, run_member(&broker, "m2").await];
     assert_fails(&broker, "move app 0_7 --to m2", "group 'app' runs no task 0_7");
     assert_fails(&broker, "move app 0_0 --to 127.0.0.1", "'127.0.0.1' names 2 instances");
-    assert_fails(&broker, "move app 0_0 --release", "group 'app' has no move of task 0_0");
+    assert_fails(&broker, "move app 0_0 --release", "group 'app' has no move of '0_0'");
     let move_all = || {
         for task in ["0_0", "0_1"] {
             broker.check(&[(&format!("streamkeeper groups move app {task} --to m2"), "exit code 0")]);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use streamkeeper_base::types::{GroupId, MemberId, TopicPartition};
+use streamkeeper_base::types::{GroupId, MemberId, MetadataImage, TopicPartition};
 use streamkeeper_protocol::consumer::{assigned_partitions, subscription};
 
 use super::ClassicGroup;
@@ -77,16 +77,19 @@ pub(in crate::coordinator) fn summary<'a>(id: &GroupId, soft: &'a Soft, env: &En
             member_id,
             client_id: &metadata.client_id,
             client_host: &metadata.client_host,
-            partitions: in_existing_topics(assigned, env),
+            partitions: in_existing_topics(assigned, &env.image),
         });
     }
     summary
 }
 
-fn in_existing_topics(assigned: BTreeMap<String, Vec<i32>>, env: &Env) -> Vec<TopicPartition> {
+pub(super) fn in_existing_topics(
+    assigned: impl IntoIterator<Item = (String, Vec<i32>)>,
+    image: &MetadataImage,
+) -> Vec<TopicPartition> {
     let mut partitions = Vec::new();
     for (name, indexes) in assigned {
-        let Some(topic) = env.image.topic(&name) else { continue };
+        let Some(topic) = image.topic(&name) else { continue };
         partitions.extend(indexes.into_iter().map(|partition| TopicPartition { topic_id: topic.id, partition }));
     }
     partitions
@@ -137,7 +140,7 @@ pub(in crate::coordinator) fn partitions_of(
 ) -> Vec<TopicPartition> {
     let member = find_member(soft, group_id, Some(stored), member_id).filter(|_| stored.protocol_type() == CONSUMER);
     let assigned = member.and_then(|member| assigned_partitions(&member.assignment));
-    in_existing_topics(assigned.unwrap_or_default(), env)
+    in_existing_topics(assigned.unwrap_or_default(), &env.image)
 }
 
 /// Finds a live member, or else a member in the `stored` group.

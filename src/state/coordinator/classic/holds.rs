@@ -5,12 +5,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use streamkeeper_base::types::holds::{Holds, MemberNames};
-use streamkeeper_base::types::{MemberId, MetadataImage};
+use streamkeeper_base::types::{MemberId, MetadataImage, TopicPartition};
 use streamkeeper_protocol::consumer::{
     COOPERATIVE_ASSIGNOR, assigned_partitions, assignment_for, is_standard_assignor, subscription, without_partitions,
 };
 
 use super::ClassicGroupState::Stable;
+use super::explain::in_existing_topics;
 use super::live::{LiveGroup, Member};
 use super::update::GroupUpdate;
 use crate::coordinator::consumer::Partitions;
@@ -54,11 +55,10 @@ impl LiveGroup {
     pub(super) fn edit(&self, holds: &Holds, assigned: impl Fn(&str) -> Vec<u8>) -> BTreeMap<MemberId, Vec<u8>> {
         // The leader does not know that a drained member has yet to let go of these.
         let drained = self.drained.iter().filter_map(|member_id| self.members().get(member_id));
-        let owned = drained.flat_map(|member| self.kept_partitions(member).unwrap_or_default());
-        let owned: BTreeSet<_> =
-            owned.flat_map(|(topic, numbers)| numbers.into_iter().map(move |it| (topic.clone(), it))).collect();
-        let is_withheld =
-            |topic: &str, partition| holds.pauses(topic, partition) || owned.contains(&(topic.to_owned(), partition));
+        let kept: Vec<_> = drained.flat_map(|member| self.kept_partitions(member).unwrap_or_default()).collect();
+        let kept: BTreeSet<(&str, i32)> =
+            kept.iter().flat_map(|(topic, numbers)| numbers.iter().map(|it| (topic.as_str(), *it))).collect();
+        let is_withheld = |topic: &str, partition| holds.pauses(topic, partition) || kept.contains(&(topic, partition));
         let edit = |(member_id, member): (&MemberId, &Member)| {
             let mut assignment = assigned(member_id);
             if self.drained.contains(member_id) {
@@ -105,10 +105,8 @@ impl LiveGroup {
             if !metadata.assignment.is_empty() {
                 lists.extend(assigned_partitions(&metadata.assignment)?);
             }
-            for (topic, partitions) in lists {
-                if let Some(topic) = image.topic(&topic) {
-                    claims.insert_all(&topic.id, partitions);
-                }
+            for TopicPartition { topic_id, partition } in in_existing_topics(lists, image) {
+                claims.insert(&topic_id, partition);
             }
         }
         Some(claims)

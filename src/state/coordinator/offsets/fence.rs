@@ -80,7 +80,10 @@ impl Members<'_> {
                 classic.get(self.id).map_or_else(|| Some(Partitions::default()), |live| live.claims(self.image, filter))
             }
             GroupKind::Consumer(group) => Some(ConsumerGroup::claimed_partitions(&selected(group, filter))),
-            GroupKind::Streams(group) => Some(group.claimed_partitions(self.image, &selected(group, filter))),
+            GroupKind::Streams(group) => {
+                let claims = group.claimed_partitions(self.image, selected(group, filter));
+                Some(claims.into_iter().map(|it| (it.topic_id, it.partition)).collect())
+            }
         }
     }
 

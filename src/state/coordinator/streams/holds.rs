@@ -10,14 +10,13 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use streamkeeper_base::types::holds::{Holds, MemberNames};
-use streamkeeper_base::types::{MemberId, MetadataImage, ProcessId};
+use streamkeeper_base::types::{MemberId, ProcessId};
 
 use super::StreamsGroup;
 use super::assignor::{GroupSpec, Plan};
-use super::records::{StreamsGroupCurrentMemberAssignmentValue, StreamsGroupTopologyValue};
+use super::records::StreamsGroupTopologyValue;
 use super::target::Candidate;
-use super::tasks::{ActiveTasks, Role, SubtopologyId, TaskSet, Tasks};
-use crate::coordinator::consumer::Partitions;
+use super::tasks::{Role, SubtopologyId, TaskSet, Tasks};
 
 /// What a member is to run of its target.
 pub(super) fn unpaused<'a>(
@@ -187,22 +186,5 @@ impl Handover {
             assigned.active.extend(&kept);
             assigned.standby = assigned.standby.difference(&kept);
         }
-    }
-}
-
-impl StreamsGroup {
-    /// The partitions that members with these assignments may be reading.
-    pub(in crate::coordinator) fn claimed_partitions(
-        &self,
-        image: &MetadataImage,
-        assignments: &[&StreamsGroupCurrentMemberAssignmentValue],
-    ) -> Partitions {
-        let mut partitions = Partitions::default();
-        for (topic, readers) in self.readers.iter().filter_map(|(name, readers)| Some((image.topic(name)?, readers))) {
-            let tasks = assignments.iter().flat_map(|current| current.claims()).flat_map(ActiveTasks::iter);
-            let read = tasks.filter(|(subtopology, ..)| readers.contains(subtopology));
-            partitions.insert_all(&topic.id, read.map(|(_, partition, _)| partition));
-        }
-        partitions
     }
 }

@@ -1,16 +1,14 @@
 //! The statistics of a streams group: its health, and the progress of state restoration.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use streamkeeper_base::types::{
-    CollectMap, GroupId, MemberId, MetadataImage, ProcessId, TopicId, TopicName, TopicPartition,
-};
+use streamkeeper_base::types::{CollectMap, GroupId, MetadataImage, ProcessId, TopicId, TopicName, TopicPartition};
 
-use super::records::{StreamsGroupTopologyValue, Subtopology};
+use super::records::{StreamsGroupCurrentMemberAssignmentValue, StreamsGroupTopologyValue, Subtopology};
 use super::soft::{SoftGroup, SoftMember, configured};
 use super::status::Status;
-use super::tasks::{AssignedTasks, Role, SubtopologyId};
+use super::tasks::{ActiveTasks, AssignedTasks, Role, SubtopologyId};
 use super::{StreamsGroup, StreamsGroupState, assignor};
 use crate::Env;
 use crate::coordinator::Soft;
@@ -70,38 +68,41 @@ pub(in crate::coordinator) fn summary<'a>(
 
 /// Lists the input partitions of each member's active tasks.
 fn assignees<'a>(group: &'a StreamsGroup, image: &MetadataImage) -> Vec<Assignee<'a>> {
-    let input_ids = |subtopology: &Subtopology| -> Vec<TopicId> {
-        subtopology.inputs().filter_map(|name| Some(image.topic(name)?.id)).collect()
-    };
-    let subtopologies = group.topology.iter().flat_map(|topology| &topology.subtopologies);
-    let inputs = subtopologies.map(|subtopology| (&subtopology.subtopology_id, input_ids(subtopology))).collect_map();
+    let inputs = Inputs::of(group, image);
     let assignees = group.members.iter().filter_map(|(member_id, metadata)| {
-        let mut partitions = Vec::new();
-        for (subtopology, partition, _) in group.current.get(member_id)?.assigned.active.iter() {
-            let topic_ids = inputs.get(subtopology).into_iter().flatten();
-            partitions.extend(topic_ids.map(|&topic_id| TopicPartition { topic_id, partition }));
-        }
+        let partitions = inputs.partitions([&group.current.get(member_id)?.assigned.active]).collect();
         Some(Assignee { member_id, client_id: &metadata.client_id, client_host: &metadata.client_host, partitions })
     });
     assignees.collect()
 }
 
-/// The input partitions of a member's active tasks, including those that it has yet to revoke.
-pub(in crate::coordinator) fn partitions_of(
-    group: &StreamsGroup,
-    member_id: &MemberId,
-    image: &MetadataImage,
-) -> Vec<TopicPartition> {
-    let Some((current, topology)) = group.current.get(member_id).zip(group.topology.as_ref()) else {
-        return Vec::new();
-    };
-    let subtopologies = topology.subtopologies.iter().map(|it| (&it.subtopology_id, it)).collect_map();
-    let mut partitions = Vec::new();
-    for (id, partition, _) in current.assigned.active.iter().chain(current.active_pending_revocation.iter()) {
-        let inputs = subtopologies.get(id).into_iter().flat_map(|it| it.inputs()).filter_map(|name| image.topic(name));
-        partitions.extend(inputs.map(|topic| TopicPartition { topic_id: topic.id, partition }));
+/// The ids of each subtopology's input topics.
+struct Inputs<'a>(BTreeMap<&'a SubtopologyId, Vec<TopicId>>);
+
+impl<'a> Inputs<'a> {
+    fn of(group: &'a StreamsGroup, image: &MetadataImage) -> Self {
+        let ids = |subtopology: &Subtopology| subtopology.inputs().filter_map(|it| Some(image.topic(it)?.id)).collect();
+        let subtopologies = group.topology.iter().flat_map(|topology| &topology.subtopologies);
+        Self(subtopologies.map(|subtopology| (&subtopology.subtopology_id, ids(subtopology))).collect_map())
     }
-    partitions
+
+    fn partitions<'t>(&self, tasks: impl IntoIterator<Item = &'t ActiveTasks>) -> impl Iterator<Item = TopicPartition> {
+        tasks.into_iter().flat_map(ActiveTasks::iter).flat_map(|(subtopology, partition, _)| {
+            self.0.get(subtopology).into_iter().flatten().map(move |&topic_id| TopicPartition { topic_id, partition })
+        })
+    }
+}
+
+impl StreamsGroup {
+    /// The input partitions of the active tasks in these assignments, including those that are yet to be revoked.
+    pub(in crate::coordinator) fn claimed_partitions<'a>(
+        &self,
+        image: &MetadataImage,
+        assignments: impl IntoIterator<Item = &'a StreamsGroupCurrentMemberAssignmentValue>,
+    ) -> Vec<TopicPartition> {
+        let claims = assignments.into_iter().flat_map(StreamsGroupCurrentMemberAssignmentValue::claims);
+        Inputs::of(self, image).partitions(claims).collect()
+    }
 }
 
 /// Finds missing source topics, overdue members, and members that have no tasks in any role.
