@@ -119,16 +119,40 @@ fn uniform_moves_only_the_partitions_needed_for_balance() {
 }
 
 #[test]
+fn uniform_spreads_each_topic() {
+    let counts = |assignment: &Assignment| -> Vec<Vec<usize>> {
+        assignment.values().map(|it| (1..=3).map(|number| it.of_key(&topic(number)).len()).collect()).collect()
+    };
+    let mut group = Group::new(&[6, 6, 6, 0], &[("a", &[1, 2, 3]), ("b", &[1, 2, 3])]);
+    let first = group.assign(UNIFORM);
+    group.members.insert("c".into(), (1..=3).map(topic).collect());
+    let second = group.assign(UNIFORM);
+    assert_eq!((counts(&second), moved_partition_count(&first, &second)), (vec![vec![2; 3]; 3], 6));
+
+    let mut mixed = Group::new(&[6, 6, 6, 3], &[("a", &[1, 2, 3]), ("b", &[1, 2, 3]), ("c", &[1, 2, 3]), ("d", &[4])]);
+    mixed.previous_assignment = ["a", "b", "c"]
+        .into_iter()
+        .zip(1..)
+        .map(|(id, number)| (id.into(), (0..6).map(|partition| (topic(number), partition)).collect()))
+        .collect();
+    assert_eq!(counts(&mixed.assign(UNIFORM)), [[2; 3], [2; 3], [2; 3], [0; 3]]);
+}
+
+#[test]
 fn uniform_balances_as_far_as_subscriptions_allow() {
     let mut group = Group::new(&[6, 2], &[("a", &[1]), ("b", &[1, 2]), ("c", &[2])]);
     assert_eq!(sizes(&group.assign(UNIFORM)), [3, 3, 2]);
     group.members.insert("c".into(), BTreeSet::from([topic(1), topic(2)]));
     let before = group.previous_assignment.clone();
     let after = group.assign(UNIFORM);
-    assert_eq!(moved_partition_count(&before, &after), 0, "3, 3 and 2 is already balanced");
-    // Only `b` and `c` can take the new partitions of topic 2, so `b` passes a partition of topic 1 to `a`.
+    assert_eq!(
+        (sizes(&after), moved_partition_count(&before, &after)),
+        (vec![3, 3, 2], 2),
+        "one swap spreads both topics"
+    );
+    // Only `b` and `c` can take the new partitions of topic 2, so they pass partitions of topic 1 to `a`.
     group.topics.insert(topic(2), 9);
-    assert_eq!(sizes(&group.assign(UNIFORM)), [4, 5, 6]);
+    assert_eq!(sizes(&group.assign(UNIFORM)), [5, 5, 5]);
 }
 
 #[test]
@@ -161,6 +185,10 @@ fn random_groups_get_a_valid_and_balanced_assignment() {
             let sizes = sizes(&uniform);
             if is_homogeneous {
                 assert!(sizes.iter().max().unwrap() - sizes.iter().min().unwrap() <= 1, "seed {seed}: {sizes:?}");
+                for id in group.topics.keys() {
+                    let counts = || uniform.values().map(|partitions| partitions.of_key(id).len());
+                    assert!(counts().max().unwrap() - counts().min().unwrap() <= 1, "seed {seed}: topic {id}");
+                }
             }
             // If member `id` subscribes to the topic of any partition that `other` owns, `other` has at most one more
             // partition than `id`.

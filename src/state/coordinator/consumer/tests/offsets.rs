@@ -71,7 +71,7 @@ fn older_epoch_may_commit_partitions_held_since_that_epoch() {
             commit A 2 in:0 late:0 => STALE_MEMBER_EPOCH
             commit A 1 in:0 => STALE_MEMBER_EPOCH
             J B names=in,late => 4 []
-            H A 3 => 3 [in:0,1]
+            H A 3 => 3 [in:0;late:0]
             commit A 3 in:0 in:1 late:0 => NONE
         "]],
     );

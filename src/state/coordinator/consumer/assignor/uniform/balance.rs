@@ -1,14 +1,16 @@
 //! Balances the assignment when members have different subscriptions. Unassigned partitions first go to the least
 //! loaded subscribers. That greedy pass can leave the group unbalanced, so partitions are then moved from the most to
-//! the least loaded subscriber of each topic.
+//! the least loaded subscriber of each topic. Swaps finally spread each topic.
 
 use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 
 use super::{Ownership, UNASSIGNED};
 
 /// The maximum number of balancing passes over all topics. One pass is usually enough.
 const PASSES_MAX: usize = 16;
+/// The number of members that are asked for a swap before a donor keeps its partitions.
+const RECEIVERS_MAX: usize = 8;
 
 /// Assigns each unassigned partition to the least loaded subscriber of its topic. Topics with the most partitions per
 /// subscriber go first because they are the most constrained.
@@ -52,7 +54,7 @@ pub(super) fn balance_topics(ownership: &mut Ownership, subscribers: &[Vec<usize
                 moved |= balance_topic(ownership, topic, members);
             }
         }
-        if !moved {
+        if !moved && !spread_topics(ownership, subscribers) {
             return;
         }
     }
@@ -91,4 +93,46 @@ fn balance_topic(ownership: &mut Ownership, topic: usize, members: &[usize]) -> 
 /// Returns `(load, member)` pairs, with the lowest load on top.
 fn rank(ownership: &Ownership, members: &[usize]) -> BinaryHeap<Reverse<(usize, usize)>> {
     members.iter().map(|member| Reverse((ownership.loads[*member], *member))).collect()
+}
+
+/// Spreads each topic over its subscribers by swapping partitions, which keeps the loads. No swap makes the other topic less
+/// even. Returns whether any partition moved.
+fn spread_topics(ownership: &mut Ownership, subscribers: &[Vec<usize>]) -> bool {
+    let mut owned: Vec<BTreeMap<usize, Vec<usize>>> = vec![BTreeMap::new(); ownership.loads.len()];
+    for (index, topic) in ownership.topics.iter().enumerate() {
+        for slot in topic.range().filter(|slot| ownership.owners[*slot] != UNASSIGNED) {
+            owned[ownership.owners[slot] as usize].entry(index).or_default().push(slot);
+        }
+    }
+    let count =
+        |owned: &[BTreeMap<usize, Vec<usize>>], member: usize, topic| owned[member].get(&topic).map_or(0, Vec::len);
+    let mut moved = false;
+    for (topic, members) in subscribers.iter().enumerate().filter(|(_, members)| members.len() > 1) {
+        let owners = &ownership.owners[ownership.topics[topic].range()];
+        let share = owners.len() / members.len();
+        let has_all_shares = share == 0 || members.iter().all(|member| count(&owned, *member, topic) >= share);
+        if has_all_shares && owners.iter().all(|owner| count(&owned, *owner as usize, topic) <= share + 1) {
+            continue;
+        }
+        let mut ranked: BTreeSet<_> = members.iter().map(|it| (count(&owned, *it, topic), *it)).collect();
+        while let Some((most, donor)) = ranked.pop_last() {
+            let is_wanted = |other: &usize| subscribers[*other].binary_search(&donor).is_ok();
+            let receivers = ranked.iter().take_while(|(least, _)| least + 1 < most).take(RECEIVERS_MAX);
+            let swap = receivers.copied().find_map(|(least, receiver)| {
+                let surplus =
+                    owned[receiver].iter().filter(|(other, slots)| slots.len() > count(&owned, donor, **other));
+                Some((least, receiver, surplus.map(|(other, _)| *other).find(is_wanted)?))
+            });
+            let Some((least, receiver, other)) = swap else { continue };
+            for (topic, from, to) in [(topic, donor, receiver), (other, receiver, donor)] {
+                let slot = owned[from].get_mut(&topic).and_then(Vec::pop).expect("it has more than the other");
+                owned[to].entry(topic).or_default().push(slot);
+                ownership.reassign(slot, to);
+            }
+            ranked.remove(&(least, receiver));
+            ranked.extend([(least + 1, receiver), (most - 1, donor)]);
+            moved = true;
+        }
+    }
+    moved
 }

@@ -1,9 +1,10 @@
-//! The `uniform` assignor balances partition counts as evenly as subscriptions allow. It is sticky: members keep their
-//! partitions where possible.
+//! The `uniform` assignor balances partition counts as evenly as subscriptions allow, in total and for each topic. It is
+//! sticky: members keep their partitions where possible.
 
 #![allow(clippy::indexing_slicing, reason = "members, topics and slots are numbered here, so a bad index is a bug")]
 
 mod balance;
+mod shares;
 
 use std::collections::BTreeSet;
 
@@ -14,11 +15,10 @@ use crate::coordinator::consumer::Partitions;
 
 pub(super) fn assign(group: &GroupSpec<'_>) -> Assignment {
     let mut ownership = Ownership::new(group);
+    ownership.keep_all(group);
     if group.is_homogeneous() {
-        ownership.keep_up_to_quota(group);
-        ownership.assign_remaining(group);
+        shares::assign(&mut ownership);
     } else {
-        ownership.keep_all(group);
         let subscribers = subscribers(&group.topics, group.members.values().map(|member| &member.subscribed));
         balance::assign_remaining(&mut ownership, &subscribers);
         balance::balance_topics(&mut ownership, &subscribers);
@@ -82,63 +82,13 @@ impl Ownership {
         true
     }
 
-    /// Moves a partition from its owner to `receiver`.
+    /// Moves a partition from its owner, if it has one, to `receiver`.
     fn reassign(&mut self, slot: usize, receiver: usize) {
         let donor = std::mem::replace(&mut self.owners[slot], UNASSIGNED);
-        self.loads[donor as usize] -= 1;
+        if donor != UNASSIGNED {
+            self.loads[donor as usize] -= 1;
+        }
         self.try_assign(receiver, slot);
-    }
-
-    /// Lets each member keep its previous partitions, up to its quota. If the partitions do not divide evenly, the
-    /// first members that already own an extra partition keep it.
-    fn keep_up_to_quota(&mut self, group: &GroupSpec<'_>) {
-        let (min_quota, mut extras) = self.quotas();
-        for (member, spec) in group.members.values().enumerate() {
-            let quota = if extras > 0 { min_quota + 1 } else { min_quota };
-            let mut kept = 0;
-            for (topic, partition) in spec.assigned.into_iter().flat_map(Partitions::iter) {
-                if kept >= quota {
-                    break;
-                }
-                let Some(slot) = self.slot(*topic, partition) else { continue };
-                let is_assigned = self.try_assign(member, slot);
-                if is_assigned {
-                    kept += 1;
-                }
-            }
-            if kept > min_quota {
-                extras -= 1;
-            }
-        }
-    }
-
-    /// Assigns the remaining partitions to the members below their quota, in member order.
-    fn assign_remaining(&mut self, group: &GroupSpec<'_>) {
-        let (min_quota, total_extras) = self.quotas();
-        let kept_extras = self.loads.iter().filter(|load| **load > min_quota).count();
-        let mut extras = total_extras.saturating_sub(kept_extras);
-        let mut next_slot = 0;
-        for member in 0..group.members.len() {
-            let load = self.loads[member];
-            let mut needed = min_quota.saturating_sub(load);
-            if load <= min_quota && extras > 0 {
-                extras -= 1;
-                needed += 1;
-            }
-            while needed > 0 && next_slot < self.owners.len() {
-                let is_assigned = self.try_assign(member, next_slot);
-                if is_assigned {
-                    needed -= 1;
-                }
-                next_slot += 1;
-            }
-        }
-    }
-
-    /// The minimum quota per member, and the number of members that get one extra partition.
-    fn quotas(&self) -> (usize, usize) {
-        let members = self.loads.len().max(1);
-        (self.owners.len() / members, self.owners.len() % members)
     }
 
     /// Lets each member keep all of its previous partitions of the topics it still subscribes to.
