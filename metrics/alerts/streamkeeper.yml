@@ -112,6 +112,15 @@ groups:
           description: >-
             Run `streamkeeper explain GROUP`. It names the partition, the offset and the commands that help.
 
+      - alert: StreamkeeperStateLost
+        expr: streamkeeper_group_lost_state_topics > 0
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: "The Kafka Streams application {{ $labels.group }} has lost state"
+          description: >-
+            Run `streamkeeper explain GROUP`. It names the topics, and the commands that repair the application.
+
       - alert: StreamkeeperUnreadRecordsDeleted
         # The gauge ends with the group's next commit, but the loss does not.
         expr: max_over_time(streamkeeper_group_deleted_unread_offsets[15m]) > 0

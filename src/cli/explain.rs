@@ -35,7 +35,7 @@ pub(super) struct ExplainArguments {
     #[command(flatten)]
     access: http::AuthArguments,
     /// Instead of explaining the group, wait until it reaches this state. The states are stable (all members have their
-    /// assignment), consuming (all assigned partitions have been fetched), empty (no members) and caught-up (no records
+    /// assignment, and no task move is pending), consuming (all assigned partitions have been fetched), empty (no members) and caught-up (no records
     /// after its committed offsets). Exits with 0 on success, or with 1 and the reason on timeout or if the group
     /// does not exist.
     #[arg(long, value_name = "STATE", value_parser = PossibleValuesParser::new(GroupWait::NAMED.map(|(name, _)| name)))]

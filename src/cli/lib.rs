@@ -10,6 +10,7 @@
 
 mod backup;
 mod chaos;
+mod check_topology;
 mod copy_schemas;
 mod demo;
 mod explain;
@@ -69,6 +70,11 @@ enum Command {
     Gateway(gateway::GatewayArguments),
     /// Explain a group's state, what it is waiting for, why it lags, and its assignment.
     Explain(explain::ExplainArguments),
+    /// Check whether a streams group would accept a new version of its application, while the old one runs.
+    ///
+    /// It changes nothing. Exit codes: 0 if the group would accept the version, 3 if it would reject it, 1 for a failure,
+    /// and 2 for a usage error.
+    CheckTopology(check_topology::CheckTopologyArguments),
     /// Show who changed what, and what happened in the groups, also before a restart.
     History(history::HistoryArguments),
     /// Monitor groups, their lag and their tasks.
@@ -138,7 +144,10 @@ fn run() -> ExitCode {
         Ok(arguments) => arguments,
         Err(error) => return print_usage(error, rest.first().map_or("", String::as_str)),
     };
-    logging::start();
+    // The log of its temporary broker would read like changes to the cluster.
+    if !matches!(arguments.command, Command::CheckTopology(_)) {
+        logging::start();
+    }
 
     match arguments.command {
         Command::Serve(arguments) => exit_code(serve::run(arguments)),
@@ -147,6 +156,7 @@ fn run() -> ExitCode {
         Command::Gateway(arguments) => exit_code(gateway::run(arguments)),
         Command::History(arguments) => exit_code(history::run(&arguments)),
         Command::Explain(arguments) => exit_code(explain::run(&arguments)),
+        Command::CheckTopology(arguments) => check_topology::run(&arguments).unwrap_or_else(|error| fail(&error)),
         Command::Top(arguments) => exit_code(top::run(arguments)),
         Command::Health(arguments) => exit_code(health::run(arguments)),
         Command::Backup(arguments) => exit_code(backup::run(&arguments)),

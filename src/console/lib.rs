@@ -22,6 +22,7 @@ pub mod members;
 mod metrics;
 pub mod offsets_topic;
 pub mod parameters;
+mod readiness;
 mod record_reads;
 pub mod routes;
 mod sampler;

@@ -13,6 +13,7 @@ use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use streamkeeper_protocol::messages::create_topics_request::CreatableTopic;
 use streamkeeper_protocol::messages::{CreatePartitionsRequest, CreateTopicsRequest};
+use streamkeeper_protocol::tags::Protection;
 use streamkeeper_runtime::blocking::run_blocking;
 use streamkeeper_runtime::close_notice::CloseNotice;
 use streamkeeper_runtime::metrics::{Collector, Metrics};
@@ -203,7 +204,11 @@ impl Coordinator {
 
         let topic = message!(CreatePartitionsTopic { name: name.into(), count: partitions, assignments: None });
         let count = || self.runtime.handle().image().topic(name).map_or(0, |topic| topic.partition_count);
-        let grown = self.create_partitions(message!(CreatePartitionsRequest { topics: vec![topic] })).await?;
+        // The host's topic has grown already.
+        let unknown_tagged_fields = Protection::Forced.fields(true);
+        let request =
+            message!(CreatePartitionsRequest { topics: vec![topic], unknown_tagged_fields: unknown_tagged_fields });
+        let grown = self.create_partitions(request).await?;
         let mut results = grown.results.into_iter().filter(|_| !(1..=count()).contains(&partitions));
         results.try_for_each(|result| CoordinatorError::check(result.error_code, result.error_message))
     }

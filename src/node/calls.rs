@@ -5,6 +5,7 @@ use streamkeeper_cluster::partitions::{self, Append, ProducerDescription, TxnMar
 use streamkeeper_cluster::registry;
 use streamkeeper_cluster::share_partitions::{self, DeadLetters, SessionUpdate, ShareRequest};
 use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
+use streamkeeper_protocol::tags::Protection;
 use streamkeeper_runtime::call;
 use streamkeeper_state::coordinator::remote::{GatewayQuery, GatewayReply};
 use streamkeeper_state::coordinator::streams::TopicOffsets;
@@ -40,9 +41,14 @@ pub fn append(append: Append, txn_write: Option<TxnWrite>) -> Call<AppendReply> 
 }
 
 /// Advances a partition's log start offset. The reply is the resulting log start offset.
-pub fn advance_log_start(to: ReplyTo, partition: TopicPartition, offset: Offset) -> Call<Result<Offset, ErrorCode>> {
+pub fn advance_log_start(
+    to: ReplyTo,
+    partition: TopicPartition,
+    offset: Offset,
+    protection: Protection,
+) -> Call<Result<Offset, ErrorCode>> {
     call!(
-        Input::Extension(ClusterInput::Partitions(partitions::Input::AdvanceLogStartOffset { to, partition, offset })),
+        Input::Extension(ClusterInput::Trim { to, partition, offset, request: Some(protection) }),
         Reply::Extension(ClusterReply::Partitions(partitions::Reply::LogStartOffset { low_watermark })) => Ok(low_watermark),
         Reply::Extension(ClusterReply::Partitions(partitions::Reply::Rejected { error, .. })) => Err(error),
     )

@@ -28,6 +28,7 @@ mod response_meter;
 pub mod samples;
 mod segments;
 mod shape;
+pub mod tags;
 pub mod versions;
 
 pub use apis::exchange::Exchange;

@@ -87,6 +87,10 @@ impl Extension for Standalone {
         let Some(topic) = env.image.topic_name(partition.topic_id) else { return 0..0 };
         self.offsets.as_ref().map_or(0..1, |offsets| offsets(topic, partition.partition))
     }
+
+    fn end_of_copies(&self, env: &Env, partition: TopicPartition, _: Option<i32>) -> i64 {
+        if self.offsets.is_some() { self.log_offsets(env, partition).end } else { i64::MAX }
+    }
 }
 
 impl fmt::Debug for Standalone {

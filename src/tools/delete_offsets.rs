@@ -29,9 +29,9 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
 
     let mut partitions = Vec::new();
     if session.options.has(session.tool.all_topics_option()) {
-        let details = details.ok_or_else(|| not_found(&group_id))?;
+        let details = details.as_ref().ok_or_else(|| not_found(&group_id))?;
         let current = session.current_offsets_of(&group_id).await?;
-        partitions.extend(session.all_partitions(Some(&details), &current));
+        partitions.extend(session.all_partitions(Some(details), &current));
     }
     let described = session.admin.describe_topics(&names).await?;
     let mut results = Results::new();
@@ -48,6 +48,7 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
         }
     }
 
+    session.check_state_follows(details.as_ref(), partitions.iter().map(|it| (it, None)), &[]).await?;
     let mut request_error = None;
     if !partitions.is_empty() {
         match session.admin.delete_offsets(&group_id, &partitions).await {

@@ -146,7 +146,7 @@ options! {
         ALL_TOPICS: Flag;
     }
     pub(crate) FORCING {
-        /// Change the offsets of a running Kafka Streams application although it keeps its state.
+        /// Change or copy the offsets of a Kafka Streams application apart from its state.
         FORCE = "force": Flag;
     }
     pub(crate) COPY_OPTIONS {

@@ -73,7 +73,7 @@ pub(crate) const KAFKA_STREAMS: CommandSpec = CommandSpec {
         (SCOPE_TITLE, &[GROUP_SCOPE, INPUT_TOPIC_SCOPE]),
         (VIEWS_TITLE, &[VIEWS, STATE_VIEW, TOPOLOGY_VIEW, VERBOSITY]),
         TARGET_SECTION,
-        ("Reset options", &[RESET_MODES, RESET_EXPORT, INTERNAL_TOPIC_DELETION]),
+        ("Reset options", &[RESET_MODES, RESET_EXPORT, INTERNAL_TOPIC_DELETION, FORCING]),
         CONNECTION,
     ],
     rules: group_rules::STREAMS_RULES,
@@ -171,7 +171,7 @@ A Kafka Streams application keeps its state. To clear that too, use `groups rese
 const COPY: CommandSpec = CommandSpec {
     about: "Copy offsets from one group to another. If any offset is invalid, nothing is copied.",
     sections: &[
-        ("Options", &[COPY_OPTIONS]),
+        ("Options", &[COPY_OPTIONS, FORCING]),
         ("Copying to a cluster that MirrorMaker 2 replicates to", &[TARGET_CLUSTER]),
         CONNECTION,
     ],

@@ -173,15 +173,18 @@ pub(super) fn select_all(session: &mut Session, details: &GroupDetails) -> Vec<S
     selected
 }
 
+/// The group's internal topics that the options name.
+pub(super) fn requested(session: &Session, details: Option<&GroupDetails>) -> Vec<String> {
+    let (selects_all, named) =
+        (session.options.has(DELETE_ALL_INTERNAL_TOPICS), session.options.values(DELETE_INTERNAL_TOPIC));
+    of(details).into_iter().filter(|topic| selects_all || named.contains(topic)).collect()
+}
+
 /// Deletes the group's internal topics that are selected by `--delete-internal-topic` or
 /// `--delete-all-internal-topics`.
 pub(super) async fn delete_after_reset(session: &mut Session, details: &GroupDetails) -> Result<(), ToolError> {
-    let topics = if session.options.has(DELETE_ALL_INTERNAL_TOPICS) {
-        select_all(session, details)
-    } else {
-        let named = session.options.values(DELETE_INTERNAL_TOPIC);
-        of(Some(details)).into_iter().filter(|topic| named.contains(topic)).collect()
-    };
+    let selects_all = session.options.has(DELETE_ALL_INTERNAL_TOPICS);
+    let topics = if selects_all { select_all(session, details) } else { requested(session, Some(details)) };
     if topics.is_empty() {
         return Ok(());
     }
@@ -196,7 +199,7 @@ pub(super) async fn delete_after_reset(session: &mut Session, details: &GroupDet
 /// Deletes an application's topics, ignoring those that no longer exist. The inner error lists the topics that could
 /// not be deleted.
 pub(super) async fn delete(session: &mut Session, topics: &[String]) -> Result<Result<(), String>, ToolError> {
-    session.output.note("This command deletes no local state, which an instance may reuse or discard. To reset it, delete it from each state.dir.");
+    session.output.note("Before you start the application, delete its directory in each instance's state.dir.");
     if topics.is_empty() {
         return Ok(Ok(()));
     }

@@ -47,6 +47,7 @@ mod holds;
 pub mod internal_topics;
 mod json_record;
 mod kafka_help;
+mod kept_state;
 mod list;
 mod mirror;
 pub mod operands;

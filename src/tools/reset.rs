@@ -107,6 +107,10 @@ pub(super) async fn run(session: &mut Session, action: Action) -> Result<(), Too
         let mut running = Vec::new();
         for (group, (_, details)) in planned.iter().zip(&eligible) {
             running.extend(session.running_reset(*details, group.offsets.keys())?);
+            let deleted = internal_topics::requested(session, *details);
+            session
+                .check_state_follows(*details, group.offsets.iter().map(|(it, to)| (it, Some(*to))), &deleted)
+                .await?;
         }
         let execute = async |session: &mut Session| {
             // The members have committed since the plan was made.

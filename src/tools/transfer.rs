@@ -64,6 +64,8 @@ pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
     }
     let log_offsets = session.partition_offsets(&offsets.keys().cloned().collect(), None).await?;
     check_offsets(&log_offsets, &offsets, |_| format!("group {from}"))?;
+    session.check_has_no_state(&source).await?;
+    session.check_state_follows(target.as_ref(), offsets.iter().map(|(it, to)| (it, Some(to.offset))), &[]).await?;
     for (partition, CommittedOffset { offset, .. }) in kept {
         session.output.warning(format_args!("WARN {partition}: {from} has no offset, so {to} keeps offset {offset}."));
     }
@@ -160,6 +162,11 @@ pub(super) async fn import(session: &mut Session) -> Result<(), ToolError> {
         let is_share_group = session.tool == GroupTool::Share;
         let is_dry_run = session.options.has(DRY_RUN);
         let reset = if is_dry_run { None } else { session.running_reset(details.as_ref(), offsets.keys())? };
+        if !is_dry_run {
+            session
+                .check_state_follows(details.as_ref(), offsets.iter().map(|(it, to)| (it, Some(to.offset))), &[])
+                .await?;
+        }
         let may_have_members = is_dry_run || reset.is_some();
         running.extend(reset);
         planned.push(OffsetChange { group_id, is_share_group, may_have_members, set: offsets, delete: Vec::new() });

@@ -76,6 +76,7 @@ export interface Group {
 export interface Diagnosis {
   kind:
     | 'crash_loop'
+    | 'state_lost'
     | `topology_${'accepted' | 'waiting' | 'rejected'}`
     | 'partition_mismatch'
     | `shutdown_${'requested' | 'loop'}`;

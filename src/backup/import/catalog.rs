@@ -8,9 +8,9 @@ use streamkeeper_base::types::printable::{pluralize, printable};
 use streamkeeper_base::types::topic_names::OFFSETS_TOPIC;
 use streamkeeper_base::types::{ClusterId, CollectMap, ErrorCode, TopicId};
 use streamkeeper_client::admin::{
-    AclEntry, AclOperation, Admin, AdminError, CommittedOffset, ConfigResourceType, GroupListing, GroupState,
-    GroupType, Isolation, ListGroupsOptions, OffsetSpec, Offsets, ResourcePattern, TopicDescription, TopicPartition,
-    all,
+    AclEntry, AclOperation, Admin, AdminError, CommittedOffset, ConfigResourceType, DescribeGroupsOptions,
+    GroupListing, GroupState, GroupType, Isolation, ListGroupsOptions, OffsetSpec, Offsets, ResourcePattern,
+    TopicDescription, TopicPartition, TopologyDetails, all,
 };
 
 use crate::{BackupError, rejected};
@@ -78,6 +78,7 @@ pub(super) struct Group {
     pub(super) kind: Option<GroupType>,
     has_members: bool,
     pub(super) offsets: Offsets,
+    pub(super) topology: Option<TopologyDetails>,
 }
 
 impl Catalog {
@@ -279,6 +280,10 @@ async fn read_groups(
         offsets.insert(id, started.map(|(partition, offset)| (partition, CommittedOffset::new(offset))).collect_map());
     }
 
+    let streams = listed.iter().filter(|group| group.group_type == Some(GroupType::Streams));
+    let streams: Vec<&str> = streams.map(|group| &*group.group_id).collect();
+    let mut described = all(admin.describe_existing_groups(&streams, &DescribeGroupsOptions::default()).await?)?;
+
     let mut groups = BTreeMap::new();
     for listing in &listed {
         let mut offsets = offsets.remove(&listing.group_id).unwrap_or_default();
@@ -289,7 +294,8 @@ async fn read_groups(
         offsets.retain(|partition, _| topics.contains_key(&partition.topic));
         let has_members = !matches!(listing.state, Some(GroupState::Empty | GroupState::Dead));
         if !offsets.is_empty() || (has_members && has_all_topics) {
-            groups.insert(listing.group_id.clone(), Group { kind: listing.group_type, has_members, offsets });
+            let topology = described.remove(&listing.group_id).and_then(|details| details.topology);
+            groups.insert(listing.group_id.clone(), Group { kind: listing.group_type, has_members, offsets, topology });
         }
     }
     Ok(groups)

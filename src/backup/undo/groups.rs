@@ -250,8 +250,8 @@ impl<'a> Plan<'a> {
         self.groups.iter().try_for_each(|group| group.print(is_dry_run))?;
         for id in self.applications.iter().filter(|_| !is_dry_run) {
             print_line(&format!(
-                "before you start application {id}, delete the directory {id} in the state.dir of each instance, or the \
-                 instance continues with its newer state"
+                "before you start application {id}, delete the directory {id} in the state.dir of each instance, \
+                 because it has newer state"
             ))?;
         }
         Ok(())

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::holds::Holds;
+use super::holds::{HOLDS_CONFIG, Holds};
 use super::{ClusterId, GroupId, Lsn, PersistentMap, TopicId, TopicName, TopicPartition};
 
 /// The lowest leader epoch that a broker issues. It is far above the epochs of a Kafka cluster, which count from 0.
@@ -72,6 +72,24 @@ impl MetadataImage {
     /// A group's override for a config key, if any.
     pub fn group_config(&self, group: &str, key: &str) -> Option<&str> {
         self.group_configs.get(group)?.get(key).map(String::as_str)
+    }
+
+    /// Replaces a group's config overrides, which must be valid.
+    pub fn set_group_configs(&mut self, group: &GroupId, configs: BTreeMap<String, String>) {
+        let holds: Holds = configs.get(HOLDS_CONFIG).and_then(|text| text.parse().ok()).unwrap_or_default();
+        if holds.skips().next().is_some() {
+            Arc::make_mut(&mut self.skipping_groups).insert(group.clone());
+        } else if self.skipping_groups.contains(group) {
+            Arc::make_mut(&mut self.skipping_groups).remove(group);
+        }
+        self.holds.remove(group);
+        self.group_configs.remove(group);
+        if !holds.is_empty() {
+            self.holds.insert(group.clone(), holds);
+        }
+        if !configs.is_empty() {
+            self.group_configs.insert(group.clone(), Arc::new(configs));
+        }
     }
 
     /// Adds a topic, or replaces the one with the same name and id.

@@ -33,7 +33,7 @@ pub(super) fn tree() -> Command {
     for (title, pages) in GROUPS {
         let _ = writeln!(list, "\n{title}:");
         for page in *pages {
-            let _ = writeln!(list, "  {:<14}{}", page.name, page.summary);
+            let _ = writeln!(list, "  {:<16}{}", page.name, page.summary);
             root = root.subcommand(match parser.find_subcommand(page.name) {
                 Some(command) => describe(command.clone(), page, &format!("streamkeeper {}", page.name)),
                 None => tool(page, None),

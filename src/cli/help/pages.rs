@@ -37,6 +37,8 @@ const MONITORING: &[CommandSpec] = &[
         ("Wait until it has no lag, or fail with the reason", "billing --wait caught-up --timeout 5s"),
         ("Wait in a script until it has two members", "billing --wait stable --members 2"),
     ]),
+    page("check-topology", "Check a new version of a Kafka Streams application")
+        .examples(&[("Check a build against the running group", "word-count -- java -jar app.jar {bootstrap}")]),
     page("history", "Show who changed what, and what happened in the groups").examples(&[
         ("Find out who deleted a topic", "--topic orders"),
         ("Show a group's members, task moves and offset resets of last night", "--group billing --since 12h"),

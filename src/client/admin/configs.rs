@@ -72,13 +72,15 @@ impl Admin {
         name: &str,
         configs: &BTreeMap<&str, Option<&str>>,
     ) -> Result<(), AdminError> {
-        let build = |_, _| {
+        let protection = self.protection;
+        let build = |version, _| {
             let resource = message!(AlterConfigsResource {
                 resource_type: TOPIC,
                 resource_name: name.into(),
                 configs: configs.iter().map(|(key, value)| alterable_config(key, *value)).collect(),
             });
-            message!(IncrementalAlterConfigsRequest { resources: vec![resource] })
+            let tags = protection.fields(version >= 1);
+            message!(IncrementalAlterConfigsRequest { resources: vec![resource], unknown_tagged_fields: tags })
         };
         let read = |response: &IncrementalAlterConfigsResponse| {
             let results = response.responses.iter();

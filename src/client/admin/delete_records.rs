@@ -20,7 +20,12 @@ impl Admin {
         offsets: &BTreeMap<TopicPartition, i64>,
     ) -> Result<ByPartition<i64>, AdminError> {
         let timeout_ms = self.cluster.request_timeout_ms();
-        let build = |offsets: &_, _| Ok(request(offsets, timeout_ms));
+        let protection = self.protection;
+        let build = |offsets: &_, version| {
+            let mut request = request(offsets, timeout_ms);
+            request.unknown_tagged_fields = protection.fields(version >= 2);
+            Ok(request)
+        };
         self.send_to_leaders(offsets.clone(), i16::MAX, Until::All, build, read).await
     }
 }

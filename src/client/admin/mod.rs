@@ -88,6 +88,7 @@ pub use self::transaction_states::TransactionDescription;
 pub use self::transactions::TransactionalWriter;
 use streamkeeper_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use streamkeeper_protocol::messages::{ApiVersionsResponse, DescribeClusterRequest, MetadataRequest};
+use streamkeeper_protocol::tags::Protection;
 use streamkeeper_protocol::{Numbering, message};
 use streamkeeper_security::Stream;
 
@@ -132,9 +133,16 @@ pub struct Admin {
     leaders: BTreeMap<TopicPartition, i32>,
     /// No Produce or Fetch request is sent before this time, because a broker has applied a quota (KIP-219).
     throttled_until: Option<Instant>,
+    /// Whether changes to topics may break a Kafka Streams application.
+    #[doc(hidden)]
+    pub protection: Protection,
 }
 
 impl Admin {
+    fn of(cluster: Cluster) -> Self {
+        Self { cluster, leaders: BTreeMap::new(), throttled_until: None, protection: Protection::Default }
+    }
+
     /// Whether a change was retried or got no response. It may then have taken effect despite an error.
     #[doc(hidden)]
     pub fn is_change_in_doubt(&self) -> bool {
@@ -181,7 +189,7 @@ impl Admin {
         let mut retries = cluster.begin_call();
         loop {
             match cluster.refresh().await {
-                Ok(()) => return Ok(Self { cluster, leaders: BTreeMap::new(), throttled_until: None }),
+                Ok(()) => return Ok(Self::of(cluster)),
                 Err(error) if error.is_retriable() => {
                     if let Some(on_retry) = callback.take() {
                         on_retry(&error);
@@ -196,7 +204,7 @@ impl Admin {
     /// Creates another client for the same cluster. It opens its own connections on first use.
     #[doc(hidden)]
     pub fn fork(&self) -> Self {
-        Self { cluster: self.cluster.fork(), leaders: BTreeMap::new(), throttled_until: None }
+        Self::of(self.cluster.fork())
     }
 
     /// Like `fork`, but the new client never retries.

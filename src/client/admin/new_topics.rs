@@ -123,12 +123,18 @@ impl Admin {
         counts: &BTreeMap<&str, i32>,
         validate_only: bool,
     ) -> Result<ByTopic<()>, AdminError> {
-        let build = |_, timeout_ms| {
+        let protection = self.protection;
+        let build = |version, timeout_ms| {
             let topic = |(name, count): (&&str, &i32)| {
                 message!(CreatePartitionsTopic { name: (*name).into(), count: *count, assignments: None })
             };
             let topics = counts.iter().map(topic).collect();
-            message!(CreatePartitionsRequest { topics: topics, timeout_ms: timeout_ms, validate_only: validate_only })
+            message!(CreatePartitionsRequest {
+                topics: topics,
+                timeout_ms: timeout_ms,
+                validate_only: validate_only,
+                unknown_tagged_fields: protection.fields(version >= 2)
+            })
         };
         let read = |response: &CreatePartitionsResponse| {
             let topics = response.results.iter();

@@ -142,8 +142,10 @@ impl Admin {
     /// # Errors
     /// Returns an [`AdminError`] if the whole request fails. Per-topic errors are returned in the map.
     pub async fn delete_topics(&mut self, names: &[&str]) -> Result<ByTopic<()>, AdminError> {
+        let protection = self.protection;
         let build = |version, timeout_ms| {
             let mut request = message!(DeleteTopicsRequest { timeout_ms: timeout_ms });
+            request.unknown_tagged_fields = protection.fields(version >= 4);
             if version < DELETE_BY_NAME_OR_ID_FROM {
                 request.topic_names = names.iter().map(|name| (*name).into()).collect();
             } else {

@@ -26,6 +26,11 @@ impl PartitionStates {
         self.leader_epochs.iter().map(|((partition, epoch), start)| (*partition, *epoch, *start))
     }
 
+    /// The lowest offset to which a partition has been rolled back after this leader epoch.
+    pub fn rollback_after(&self, partition: TopicPartition, leader_epoch: i32) -> Option<Offset> {
+        self.epochs_of(partition).filter(|(epoch, _)| *epoch > leader_epoch).map(|(_, start)| start).min()
+    }
+
     /// Removes the epochs that end at or below the new log start offset.
     pub(super) fn remove_epochs_below(&self, partition: TopicPartition, log_start_offset: Offset) -> Vec<Record> {
         // An epoch ends where the next one starts.

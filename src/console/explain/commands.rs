@@ -33,6 +33,21 @@ impl<'a> Commands<'a> {
         command_line(&["configs", "set", "-b", self.bootstrap], &["group", self.group, &setting])
     }
 
+    pub(super) fn set_override(&self, code: &str) -> Option<String> {
+        let setting = format!("{}={code}", TopologyUpdates::OVERRIDE_KEY);
+        command_line(&["configs", "set", "-b", self.bootstrap], &["group", self.group, &setting])
+    }
+
+    /// The backup is a placeholder.
+    pub(super) fn restore(&self) -> Option<String> {
+        command_line(&["restore", &format!("--group={}", self.group), "-b", self.bootstrap], &["BACKUP"])
+    }
+
+    pub(super) fn reset_application(&self, inputs: &str) -> Option<String> {
+        let inputs = format!("--input-topics={inputs}");
+        command_line(&["groups", "reset-application", &inputs, "-b", self.bootstrap], &[self.group])
+    }
+
     pub(super) fn consume(&self, topic: &str, partition: i32, from: i64) -> Option<String> {
         let (partition, from) = (partition.to_string(), from.to_string());
         let options =

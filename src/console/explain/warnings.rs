@@ -32,6 +32,7 @@ pub(crate) fn obstacles(handle: &Handle, connections: &ConnectionRegistry, group
     let image = handle.image();
     let mut warnings = Vec::from_iter(about_disk(handle));
     warnings.extend(holds::warnings(stats, handle.wall()));
+    warnings.extend(stats.findings.lost_state.as_ref().map(|lost| format!("State is lost. {}", lost.summary())));
     warnings.extend(about_topics(stats, &image));
     warnings.extend(crash_loop::warning(stats, &image));
     if stats.findings.has_pending_dead_letters

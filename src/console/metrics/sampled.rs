@@ -67,6 +67,8 @@ families! {
         "Members that have missed their recent heartbeats; absent if there are none";
     CRASH_LOOP: gauge["group", "protocol"] = "streamkeeper_group_crash_loop_departures",
         "Successive owners of a partition that died or left at one committed offset; absent without a crash loop";
+    LOST_STATE: gauge["group", "protocol"] = "streamkeeper_group_lost_state_topics",
+        "Internal topics of a streams group that have lost records which its offsets count as processed; absent if there are none";
     DELETED_UNREAD: gauge["group", "protocol"] = "streamkeeper_group_deleted_unread_offsets",
         "Offsets that were deleted before the group committed them; absent if there are none";
     HOLDS: gauge["action", "group"] = "streamkeeper_group_holds", "Pauses, drains, skips and moves in force; absent if there are none";

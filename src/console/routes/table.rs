@@ -13,7 +13,7 @@ use crate::call::Handler::{Async, Plain};
 use crate::parameters::{GROUP, TOPIC};
 use crate::ui::{self, UiRule, cached, files, listing, records, subjects};
 use crate::waits::routes as waits;
-use crate::{backup, history, status};
+use crate::{backup, history, readiness, status};
 
 const UI_FILE: Access = Access::WebUi(UiRule::File);
 const UI_GROUPS: Access = Access::WebUi(UiRule::Groups);
@@ -63,6 +63,14 @@ pub static ROUTES: &[Route] = &[
             text(400, "The group id is not UTF-8."),
             text(404, "The group does not exist. The text has hints."),
             NOT_SERVING,
+        ]),
+    Route::get("/groups/{group}/ready", Access::Authenticated, Async(|call| readiness::of_instance(call).boxed()))
+        .summary("checkInstance", "Checks that an instance of a streams group runs its share, and that no task move is pending.")
+        .parameters(&[&GROUP, &readiness::INSTANCE])
+        .responses(&[
+            text(200, "`ready`"),
+            error(400, "A parameter is invalid."),
+            text(503, "`not ready:` and the reason."),
         ]),
     Route::get("/history", Access::Authenticated, Async(|call| history::list(call).boxed()))
         .summary("listEvents", "Lists the newest events: who changed what, and what happened in the groups.")

@@ -44,6 +44,9 @@ fn add_group_lag_metrics(out: &mut Exposition, sample: &Sample) {
     by_group(out.family(sampled::PAUSED_RETENTION), sample, GroupSample::paused_retention_ratio);
     let departures = |group: &GroupSample| group.stats.findings.crash_loops.iter().map(|it| it.departure_count).max();
     by_group(out.family(sampled::CRASH_LOOP), sample, departures);
+    by_group(out.family(sampled::LOST_STATE), sample, |group| {
+        Some(group.stats.findings.lost_state.as_ref()?.topics.count)
+    });
     let mut series = out.family(sampled::INSTANCE_LAG);
     for group in &sample.groups {
         for ((client, host), lag) in &group.instance_lags {

@@ -220,6 +220,7 @@ impl GroupRow {
 
 fn state_summary(GroupSample { stats, .. }: &GroupSample) -> &'static str {
     match stats.label {
+        _ if stats.findings.lost_state.is_some() => "State is lost",
         _ if stats.health.not_ready.is_some() => "No tasks are assigned",
         label if label.is_unstable() => "A rebalance is in progress",
         label if !label.is_stable() => "No members",
@@ -235,6 +236,7 @@ fn needs_attention(group @ GroupSample { stats, .. }: &GroupSample, history: &Sa
     let member_count = health.stale_member_count + findings.overdue_count + findings.idle_members.count;
     stats.label.is_unstable()
         || health.has_rejected_join
+        || findings.lost_state.is_some()
         || stats.holds.0.len() > stats.holds.skips().count()
         || topic_count + member_count + findings.disconnected_members.count + findings.crash_loops.len() > 0
         || group.deleted_count() > 0

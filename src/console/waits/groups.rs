@@ -18,6 +18,7 @@ use super::inputs::InputTopics;
 use super::reasons::{self, format_list};
 use crate::explain::{nearest_group, query_group, state_reason, unknown_group, wait_texts};
 use crate::lag::InputPartition;
+use crate::readiness::pending_moves;
 
 /// The bounds on how long one check waits for a gateway's upstream cluster. The minimum allows a check at the deadline,
 /// which is the only check if the timeout is 0.
@@ -57,6 +58,9 @@ pub(super) async fn check(
         if let Some(reason) = unmet_reason {
             return Ok(CheckResult::NotMet(reason));
         }
+    }
+    if let Some(reason) = pending_moves(group).filter(|_| wait.goal == Goal::Stable) {
+        return Ok(CheckResult::NotMet(reason));
     }
     let state = group.stats.label.state_name().to_owned();
     Ok(CheckResult::Met(WaitOutcome::Group { group: id.to_owned(), state, members, nearest: None }))

@@ -22,7 +22,7 @@ pub(crate) const WAITS_MAX: usize = 48;
 pub(crate) const GOAL: Parameter<GroupWait> = Parameter::new("for")
     .description(
         "The state to wait for.\n\
-         - `stable`: The group has members, and all have their assignment.\n\
+         - `stable`: The group has members, all have their assignment, and no task move is pending.\n\
          - `consuming`: Every assigned partition has also been fetched, so a `latest` consumer receives its next \
          record. New partitions count only once assigned.\n\
          - `empty`: The group has no members or does not exist.\n\

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use streamkeeper_base::types::TopicName;
 use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
 use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupTopologyDescriptionUpdateRequest};
+use streamkeeper_protocol::tags::is_trial;
 use streamkeeper_state::coordinator::streams::{TopicOffsets, all_topic_names};
 
 use super::{Groups, HandlerResult, Session};
@@ -26,7 +27,9 @@ impl Session<'_> {
         {
             let topics: BTreeSet<TopicName> = all_topic_names(topology).map(TopicName::from).collect();
             self.authorize_topics_describe(&topics).await?;
-            membership = Some(gateway.memberships.acquire_for_join(group).await?);
+            if !is_trial(&request.unknown_tagged_fields) {
+                membership = Some(gateway.memberships.acquire_for_join(group).await?);
+            }
             gateway.refresh_topics(&topics).await?;
             offsets = gateway.topic_offsets(request).await?;
         }

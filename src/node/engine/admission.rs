@@ -23,7 +23,7 @@ pub(super) fn grows_data(input: &ClusterInput) -> bool {
         | ClusterInput::SharePartitions(_)
         | ClusterInput::RemoveOrphanedShares { .. }
         | ClusterInput::DescribeShareGroupOffsets(_)
-        | ClusterInput::Retention { .. }
+        | ClusterInput::Trim { .. }
         | ClusterInput::Remote(_) => false,
         ClusterInput::Registry(input) => {
             matches!(input, registry::Input::Change { change: registry::Change::Register(_), .. })

@@ -1,8 +1,9 @@
 //! Runs the state machine of the partitions, also for the appends that other state machines cause.
 
-use streamkeeper_base::types::Offset;
+use streamkeeper_base::types::{ErrorCode, Offset, TopicPartition};
 use streamkeeper_cluster::partitions::{self, PartitionStates};
 use streamkeeper_log::AbortedTxn;
+use streamkeeper_protocol::tags::Protection;
 use streamkeeper_state::transactions::TxnWrite;
 use streamkeeper_state::{Decision, ReplyTo, StateMachine};
 use streamkeeper_storage::journal::Item;
@@ -11,24 +12,32 @@ use super::{Engine, Step, catch_panic, decide};
 use crate::appender::Update;
 use crate::{ClusterReply, Reply, events, persist};
 
-/// Processes an input for the partition state. If it deletes records, `reason` is logged as the cause.
-pub(super) fn step_partitions(
+/// Advances a log start offset, for a `DeleteRecords` request with this protection, or else for retention.
+pub(super) fn trim(
     engine: &mut Engine,
-    input: partitions::Input,
-    reason: &str,
+    (to, partition, offset): (ReplyTo, TopicPartition, Offset),
+    request: Option<Protection>,
     caller: Option<ReplyTo>,
     step: &mut Step,
 ) {
-    if let Some(decision) = decide(&mut engine.extension.partitions, &mut engine.env, input, caller, step) {
-        events::log_deleted_records(
-            &mut step.events,
-            &engine.env.image,
-            &engine.extension.partitions.hard,
-            &decision.records,
-            reason,
-        );
-        apply_partitions(engine, decision, Vec::new(), step);
+    let input = partitions::Input::AdvanceLogStartOffset { to, partition, offset };
+    let Some(decision) = decide(&mut engine.extension.partitions, &mut engine.env, input, caller, step) else { return };
+    let mut losses = Vec::new();
+    if let Some(topic) = engine.env.image.topic_by_id(partition.topic_id) {
+        if request.is_some_and(|protection| engine.guard_topics(|guard| guard.refuses_trimming(topic, protection))) {
+            let reply = partitions::Reply::Rejected { error: ErrorCode::PolicyViolation, log_start_offset: Offset(-1) };
+            return apply_partitions(engine, Decision::reply(to, reply, engine.last_lsn), Vec::new(), step);
+        }
+        if !decision.records.is_empty() {
+            losses = engine.guard_topics(|guard| guard.losses_by_trimming(topic, request.is_none()));
+        }
     }
+    let reason = if request.is_some() { "DeleteRecords request" } else { "retention" };
+    let (image, states) = (&engine.env.image, &engine.extension.partitions.hard);
+    events::log_deleted_records(&mut step.events, image, states, &decision.records, reason);
+    let mut items = Vec::new();
+    engine.add_group_records(&losses, &mut items);
+    apply_partitions(engine, decision, items, step);
 }
 
 /// Verifies that the partition is in the transaction, or adds it if `txn_write` allows that, and appends the batch.

@@ -3,6 +3,7 @@
 use streamkeeper_base::types::{GroupId, Offset, TopicId, TopicPartition};
 use streamkeeper_cluster::{access, partitions, registry, share_partitions};
 use streamkeeper_protocol::messages::{DescribeShareGroupOffsetsRequest, StreamsGroupHeartbeatResponse};
+use streamkeeper_protocol::tags::Protection;
 use streamkeeper_state::{ReplyTo, RequestContext, coordinator, metadata, transactions};
 
 use super::{offsets_topic, remote};
@@ -17,8 +18,8 @@ pub enum ClusterInput {
     Registry(registry::Input),
     /// Partition state: appends, log start offsets and producer state.
     Partitions(partitions::Input),
-    /// Raises a log start offset on behalf of the retention task.
-    Retention { to: ReplyTo, partition: TopicPartition, offset: Offset },
+    /// Advances a log start offset. `request` is `None` for retention.
+    Trim { to: ReplyTo, partition: TopicPartition, offset: Offset, request: Option<Protection> },
     /// Share partitions: the delivery state of records in share groups.
     SharePartitions(share_partitions::Input),
     /// Removes the share state of deleted topics and groups, a step at a time.

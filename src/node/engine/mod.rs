@@ -80,11 +80,12 @@ impl Extension for Cluster {
             ClusterInput::Access(input) => admin::step_access(engine, input, caller, step),
             ClusterInput::Registry(input) => admin::step_registry(engine, input, caller, step),
             ClusterInput::Partitions(input) => {
-                appends::step_partitions(engine, input, "DeleteRecords request", caller, step);
+                if let Some(decision) = decide(&mut engine.extension.partitions, &mut engine.env, input, caller, step) {
+                    appends::apply_partitions(engine, decision, Vec::new(), step);
+                }
             }
-            ClusterInput::Retention { to, partition, offset } => {
-                let input = partitions::Input::AdvanceLogStartOffset { to, partition, offset };
-                appends::step_partitions(engine, input, "retention", caller, step);
+            ClusterInput::Trim { to, partition, offset, request } => {
+                appends::trim(engine, (to, partition, offset), request, caller, step);
             }
             ClusterInput::TransactionalAppend(txn_write, append) => {
                 appends::transactional_append(engine, &txn_write, append, caller, step);
@@ -212,6 +213,11 @@ impl Extension for Cluster {
 
     fn end_of_records(&self, partition: TopicPartition) -> Option<i64> {
         Some(self.partitions.hard.end_of_records(partition).0)
+    }
+
+    fn end_of_copies(&self, env: &Env, partition: TopicPartition, since: Option<i32>) -> i64 {
+        let rollback = since.and_then(|epoch| self.partitions.hard.rollback_after(partition, epoch));
+        rollback.map_or_else(|| self.log_offsets(env, partition).end, |offset| offset.0)
     }
 
     fn share_progress(&self, env: &Env, group: &str) -> Vec<ShareProgress> {

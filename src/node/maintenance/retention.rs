@@ -233,7 +233,9 @@ impl RetentionTask {
         if !log_starts.is_empty() {
             let slot = handle.reserve().await?;
             let inputs = log_starts.into_iter().map(|(partition, offset)| {
-                move |to: ReplyTo| Call::completion(Input::Extension(ClusterInput::Retention { to, partition, offset }))
+                move |to: ReplyTo| {
+                    Call::completion(Input::Extension(ClusterInput::Trim { to, partition, offset, request: None }))
+                }
             });
             // Check only that each input got a reply. A reply may hold an error if the partition has since been
             // deleted, but such a partition needs no retention.

@@ -464,7 +464,7 @@ apis! {
         top [], items [topics.error_code topics.topic_config_error_code], message [topics.error_message];
     DeleteTopics = 20, 1..=6, advertised from 1, DeleteTopicsRequest -> DeleteTopicsResponse,
         Coordinator, Other, Plain, coordinator [], chaos [], throttle [throttle_time_ms],
-        top [], items [responses.error_code], message [];
+        top [], items [responses.error_code], message [responses.error_message];
     DeleteRecords = 21, 0..=2, advertised from 0, DeleteRecordsRequest -> DeleteRecordsResponse,
         Partition, Other, Plain, coordinator [], chaos [], throttle [throttle_time_ms],
         top [], items [topics.partitions.error_code], message [];

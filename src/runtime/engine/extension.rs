@@ -7,6 +7,7 @@ use streamkeeper_base::memory::{StateKind, StateShare};
 use streamkeeper_base::stored::Key;
 use streamkeeper_base::stored::versions::Encoded;
 use streamkeeper_base::types::{Lsn, ShareMeters, ShareProgress, TimestampMs, TopicPartition};
+use streamkeeper_state::coordinator::streams::LocalLogs;
 use streamkeeper_state::coordinator::{self, Coordinator};
 use streamkeeper_state::transactions::TransactionCoordinator;
 use streamkeeper_state::{Decision, Env, ReplyTo, StateMachine};
@@ -106,6 +107,11 @@ pub trait Extension: Debug + Default + Send + 'static {
         None
     }
 
+    /// See [`LocalLogs::end_of_copies`].
+    fn end_of_copies(&self, env: &Env, partition: TopicPartition, since: Option<i32>) -> i64 {
+        self.log_offsets(env, partition).end
+    }
+
     /// A share group's progress in each partition. A reply that includes it depends on the engine's last LSN.
     fn share_progress(&self, env: &Env, group: &str) -> Vec<ShareProgress> {
         Vec::new()
@@ -149,5 +155,18 @@ pub trait Extension: Debug + Default + Send + 'static {
         step: &mut Step<Self>,
     ) -> Option<()> {
         Some(())
+    }
+}
+
+pub(super) struct LogsOf<'a, X>(pub(super) &'a X);
+
+impl<X: Extension> LocalLogs for LogsOf<'_, X> {
+    fn offsets(&self, env: &Env, partition: TopicPartition) -> (Range<i64>, i64) {
+        let log = self.0.log_offsets(env, partition);
+        (log.start..self.0.end_of_records(partition).unwrap_or(log.end), log.end)
+    }
+
+    fn end_of_copies(&self, env: &Env, partition: TopicPartition, since: Option<i32>) -> i64 {
+        self.0.end_of_copies(env, partition, since)
     }
 }

@@ -24,7 +24,7 @@ use streamkeeper_base::stored::Key;
 use streamkeeper_base::types::{ErrorCode, GroupId, IS_CHECKED_BUILD, Lsn, MetadataImage, TimestampMs, TopicId};
 use streamkeeper_platform::clock::Clock;
 use streamkeeper_state::coordinator::offsets::expiry::has_expired_offsets;
-use streamkeeper_state::coordinator::streams::TopicOffsets;
+use streamkeeper_state::coordinator::streams::{LocalLogs, TopicGuard, TopicOffsets};
 use streamkeeper_state::coordinator::{self, Coordinator, Logs, Scope};
 use streamkeeper_state::metadata::{self, ClusterMetadata};
 use streamkeeper_state::transactions::{self, TransactionCoordinator};
@@ -37,6 +37,7 @@ use super::events::groups::GroupChanges;
 use super::{Expiry, Input, Reply, Unavailable, events, persist};
 pub use entry::Rejection;
 pub use extension::Extension;
+use extension::LogsOf;
 use inputs::Pause;
 use successor::successor_reply;
 
@@ -270,11 +271,8 @@ impl<X: Extension> Engine<X> {
         let changes_only_by_records = input.changes_only_by_records();
         let warmups_before = self.coordinator.soft.meters().streams_warmups;
         let rejection = Rejection::of(caller, input.error_if_too_large());
-        let offsets_of = |env: &Env, partition| {
-            let log = self.extension.log_offsets(env, partition);
-            (log.start..self.extension.end_of_records(partition).unwrap_or(log.end), log.end)
-        };
-        let logs = remote.map_or(Logs::Local(&offsets_of), Logs::Remote);
+        let local = LogsOf(&self.extension);
+        let logs = remote.map_or(Logs::Local(&local), Logs::Remote);
         let decide = |machine: &Coordinator, soft: &mut _, env: &mut _| machine.decide(soft, env, logs, input);
         if let Some(decision) = catch_panic(&mut self.coordinator, &mut self.env, scope.clone(), caller, step, decide) {
             // A warm-up can catch up without changing the assignment.
@@ -323,10 +321,7 @@ impl<X: Extension> Engine<X> {
 
         let changes =
             GroupChanges::before(&self.coordinator.hard, &mut self.coordinator.soft, group, &decision.records);
-        let records_of = |partition| {
-            let log = self.extension.log_offsets(&self.env, partition);
-            log.start..self.extension.end_of_records(partition).unwrap_or(log.end)
-        };
+        let records_of = |partition| LogsOf(&self.extension).offsets(&self.env, partition).0;
         let MachineState { hard, soft } = &mut self.coordinator;
         hard.note_departures(soft, &self.env, group, &changes.decisions, records_of);
         self.apply_coordinator(decision, items, step);
@@ -386,7 +381,6 @@ impl<X: Extension> Engine<X> {
         mut items: Vec<Item>,
         step: &mut Step<X>,
     ) {
-        events::groups::log_lost_changelogs(&self.coordinator.hard, &decision.effects);
         self.replay_coordinator(&decision.records, &mut items);
         X::follow_groups(self, &decision, &mut items, step);
         self.finish(items, decision.required_lsn, decision.replies, self.group_reply(), step);
@@ -421,6 +415,16 @@ impl<X: Extension> Engine<X> {
             // With the broker's defaults, a deleted changelog would come back uncompacted and with the wrong count.
             topics.retain(|topic| !self.coordinator.hard.creates_topic(topic));
         }
+        let refusal = self.guard_topics(|guard| match &input {
+            metadata::Input::DeleteTopics(context) => guard.delete_topics(context),
+            metadata::Input::CreatePartitions(context) => guard.create_partitions(context),
+            metadata::Input::IncrementalAlterConfigs(context) => guard.change_configs(context),
+            metadata::Input::AlterConfigs(context) => guard.replace_configs(context),
+            _ => None,
+        });
+        if let Some(refusal) = refusal {
+            return self.finish(Vec::new(), self.last_lsn, vec![refusal], Reply::response, step);
+        }
         // Automatic creation limits its topics itself, and its callers expect no error.
         let is_automatic = matches!(input, metadata::Input::AutoCreateTopics { .. });
         let rejection = Rejection::of(caller, (!is_automatic).then_some(ErrorCode::PolicyViolation));
@@ -438,6 +442,13 @@ impl<X: Extension> Engine<X> {
         let lsn = self.last_lsn.next();
         let items = decision.records.iter().map(|record| persist::item(lsn, record));
         let Some(mut items) = self.encode(items, rejection, step) else { return };
+
+        let deleted = decision.records.iter().filter_map(|record| match record {
+            metadata::Record::Topic { topic_id, value: None } => self.env.image.topic_by_id(*topic_id).map(|it| &**it),
+            _ => None,
+        });
+        let losses = self.guard_topics(|guard| guard.losses(deleted));
+        self.add_group_records(&losses, &mut items);
 
         // Drop this reference so that the metadata image can be updated in place instead of copied.
         self.env.image = Arc::default();
@@ -461,6 +472,20 @@ impl<X: Extension> Engine<X> {
                 metadata::Effect::TopicsDeleted { topics } => coordinator::Input::TopicsDeleted { topics, after: None },
             };
             step.next.push(Input::Coordinator(input));
+        }
+    }
+
+    /// Asks the coordinator about a change to topics that is not made yet.
+    pub fn guard_topics<T>(&self, ask: impl FnOnce(&TopicGuard<'_>) -> T) -> T {
+        let MachineState { hard, soft } = &self.coordinator;
+        ask(&TopicGuard { coordinator: hard, soft, env: &self.env, logs: &LogsOf(&self.extension) })
+    }
+
+    /// Replays group records that no input of the coordinator has caused, and adds them to `items`.
+    pub fn add_group_records(&mut self, records: &[coordinator::Record], items: &mut Vec<Item>) {
+        if !records.is_empty() {
+            items.extend(persist::coordinator_items(self.last_lsn.next(), records));
+            self.replay_coordinator(records, items);
         }
     }
 

@@ -1,6 +1,6 @@
 //! Log lines for changes to groups, their members and their offsets.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use streamkeeper_base::types::MemberId;
 use streamkeeper_protocol::shortened;
@@ -8,7 +8,7 @@ use streamkeeper_state::coordinator::changes::MemberClient;
 use streamkeeper_state::coordinator::members::history::{Cause, HistoryEntry};
 use streamkeeper_state::coordinator::streams::explain::TopologyChange;
 use streamkeeper_state::coordinator::streams::tasks::TaskSet;
-use streamkeeper_state::coordinator::{Coordinator, Effect, GroupType, Input, Record, Soft, TimerKey};
+use streamkeeper_state::coordinator::{Coordinator, GroupType, Input, Record, Soft, TimerKey};
 use tracing::warn;
 
 use super::{Events, truncated};
@@ -89,19 +89,6 @@ pub(crate) fn log_topology_change(events: &mut Events, group_id: &str, change: &
     let omitted = diff.differences.omitted_count + diff.hazards.omitted_count;
     if omitted > 0 {
         warn!(group_id, omitted, "topology change has more differences and effects than are logged");
-    }
-}
-
-/// Warns of changelogs that were deleted while in use. `coordinator` is the state before the decision with `effects`.
-pub(crate) fn log_lost_changelogs(coordinator: &Coordinator, effects: &[Effect]) {
-    for effect in effects {
-        let Effect::CreateInternalTopics { group: id, topics } = effect else { continue };
-        let Some(group) = coordinator.streams_group(id) else { continue };
-        let group_id = truncated(id);
-        let missing: BTreeSet<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
-        for topic in group.changelogs_in_use().filter(|topic| missing.contains(topic)) {
-            warn!(group_id, topic, "re-creating a deleted changelog empty; its store may lose its state");
-        }
     }
 }
 

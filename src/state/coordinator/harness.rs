@@ -232,9 +232,9 @@ impl Harness {
     /// Sets a group config.
     pub fn set_group_config(&mut self, group: &str, key: &str, value: &str) {
         self.edit_image(|image| {
-            image.group_configs.update(GroupId::from(group), |configs| {
-                Arc::make_mut(configs).insert(key.to_owned(), value.to_owned());
-            });
+            let mut configs = image.group_configs.get(group).map(|it| (**it).clone()).unwrap_or_default();
+            configs.insert(key.to_owned(), value.to_owned());
+            image.set_group_configs(&GroupId::from(group), configs);
         });
     }
 

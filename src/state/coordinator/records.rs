@@ -26,8 +26,8 @@ use super::share::records::{
     ShareGroupTargetAssignmentMetadataValue,
 };
 use super::streams::records::{
-    StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMemberMetadataValue, StreamsGroupMetadataValue,
-    StreamsGroupTargetAssignmentMemberValue, StreamsGroupTargetAssignmentMetadataValue,
+    StreamsGroupCurrentMemberAssignmentValue, StreamsGroupLineageValue, StreamsGroupMemberMetadataValue,
+    StreamsGroupMetadataValue, StreamsGroupTargetAssignmentMemberValue, StreamsGroupTargetAssignmentMetadataValue,
     StreamsGroupTopologyDescriptionValue, StreamsGroupTopologyValue,
 };
 
@@ -57,6 +57,7 @@ macro_rules! group_records {
             Streams StreamsGroupCurrentMemberAssignment = 22, { member: MemberId }, StreamsGroupCurrentMemberAssignmentValue;
             Streams StreamsGroupTopology = 23, {}, StreamsGroupTopologyValue;
             Streams StreamsGroupTopologyDescription = 145, {}, StreamsGroupTopologyDescriptionValue;
+            Streams StreamsGroupLineage = 147, {}, StreamsGroupLineageValue;
         }
     };
 }
@@ -150,6 +151,6 @@ pub struct OffsetCommitValue {
 }
 
 impl OffsetCommitValue {
-    /// The `expire_timestamp` of an offset that an operator has set in a running group. It expires like any other.
+    /// The `expire_timestamp` of an offset that an operator has set in a running group or a streams group. It expires like any other.
     pub const RESET_MARK: TimestampMs = TimestampMs(i64::MAX - 1);
 }

@@ -19,6 +19,7 @@ use super::members::findings::{Findings, NameSample};
 use super::members::history::Totals;
 use super::members::membership::{Assignee, Membership, Summary};
 use super::offsets::fence::Members;
+use super::streams::LostState;
 use super::streams::stats::Health;
 use super::{Coordinator, Group, GroupKind, GroupLabel, GroupType, Soft, classic, consumer, share, streams};
 use crate::Env;
@@ -142,6 +143,7 @@ impl GroupStats {
         if changes_assignment {
             findings.idle_members = NameSample::default();
         }
+        findings.lost_state = LostState::of_group(id, group, env);
         findings.disconnected_members = soft.presence.disconnected_members(id);
         let is_current = |stall: &Stall| {
             let topic = env.image.topic_by_id(stall.partition.topic_id);

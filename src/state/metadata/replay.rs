@@ -6,8 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use streamkeeper_base::types::holds::{HOLDS_CONFIG, Holds};
-use streamkeeper_base::types::{GroupId, Lsn, MetadataImage, TopicId, TopicImage, TopicName};
+use streamkeeper_base::types::{Lsn, TopicId, TopicImage, TopicName};
 
 use super::configs::merged_broker_configs;
 use super::memory::topic_bytes;
@@ -23,15 +22,8 @@ impl ClusterMetadata {
             Record::Topic { topic_id, value: None } => self.remove_topic(*topic_id),
             Record::GroupConfig { group, value } => {
                 self.memory_bytes -= self.group_config_bytes(group);
-                let image = Arc::make_mut(&mut self.image);
-                if let Some(value) = value
-                    && !value.configs.is_empty()
-                {
-                    image.group_configs.insert(group.clone(), Arc::new(value.configs.clone()));
-                } else {
-                    image.group_configs.remove(group);
-                }
-                index_holds(image, group);
+                let configs = value.as_ref().map(|value| value.configs.clone()).unwrap_or_default();
+                Arc::make_mut(&mut self.image).set_group_configs(group, configs);
                 self.memory_bytes += self.group_config_bytes(group);
             }
             Record::BrokerConfig { default, value } => self.put_broker_configs(*default, value.as_ref()),
@@ -115,20 +107,5 @@ impl CollisionIndex {
                 self.0.remove(&key);
             }
         }
-    }
-}
-
-fn index_holds(image: &mut MetadataImage, group: &GroupId) {
-    // The text was validated when it was set.
-    let holds: Holds = image.group_config(group, HOLDS_CONFIG).and_then(|text| text.parse().ok()).unwrap_or_default();
-    if holds.skips().next().is_some() {
-        Arc::make_mut(&mut image.skipping_groups).insert(group.clone());
-    } else if image.skipping_groups.contains(group) {
-        Arc::make_mut(&mut image.skipping_groups).remove(group);
-    }
-    if holds.is_empty() {
-        image.holds.remove(group);
-    } else {
-        image.holds.insert(group.clone(), holds);
     }
 }

@@ -32,4 +32,5 @@ versions! {
     values::StreamsGroupCurrentMemberAssignment;
     values::StreamsGroupTopology;
     values::StreamsGroupTopologyDescription;
+    values::StreamsGroupLineage;
 }

@@ -6,16 +6,15 @@ use super::StoreError;
 
 /// The format version that this build writes. Increment it for any change to the bytes specified in
 /// `migrations/README.md`.
-pub const FORMAT: u32 = 5;
+pub const FORMAT: u32 = 6;
 /// The oldest format that this build can migrate, which is that of the first release.
 pub const OLDEST_FORMAT: u32 = 1;
 /// The lowest `FORMAT` that a build must have to open a directory written by this build.
-pub(crate) const OLDEST_READER: u32 = 5;
+pub(crate) const OLDEST_READER: u32 = 6;
 /// The lowest `FORMAT` that a build must have to read this build's keys and values, such as those in a backup.
-pub const OLDEST_RECORD_READER: u32 = 4;
-/// The lowest `FORMAT` that a build must have to read the keys and values that a gateway stores. A gateway stores no
-/// records of the schema registry.
-pub const OLDEST_GATEWAY_READER: u32 = 2;
+pub const OLDEST_RECORD_READER: u32 = 6;
+/// The lowest `FORMAT` that a build must have to read the keys and values that a gateway stores.
+pub const OLDEST_GATEWAY_READER: u32 = 6;
 
 /// A migration from one format version to the next. Its functions get the path of the locked data directory.
 pub(super) struct Migration {
@@ -39,6 +38,8 @@ pub(super) const MIGRATIONS: &[Migration] = &[
     Migration { format: 4, up: |_| Ok(()), clean_up: |_| Ok(()) },
     // Format 5 adds multi-puts to the journal.
     Migration { format: 5, up: |_| Ok(()), clean_up: |_| Ok(()) },
+    // Format 6 adds the record `StreamsGroupLineage`.
+    Migration { format: 6, up: |_| Ok(()), clean_up: |_| Ok(()) },
 ];
 
 /// Whether this build can open a directory with this `oldest_reader`.

@@ -9,7 +9,9 @@ use std::collections::BTreeMap;
 use serde_json::json;
 use streamkeeper_base::types::printable::printable;
 use streamkeeper_base::types::{CollectMap, ErrorCode};
-use streamkeeper_client::admin::{AdminError, ByPartition, Isolation, OffsetSpec, Subject, TopicPartition};
+use streamkeeper_client::admin::{
+    AdminError, ByPartition, GroupType, Isolation, ListGroupsOptions, OffsetSpec, Subject, TopicPartition,
+};
 
 use super::ToolError;
 use super::command::{Invocation, Session, to_stderr};
@@ -19,6 +21,9 @@ use super::output::Output;
 use super::rules::Rule::Required;
 use super::spec::{CommandSpec, options, script, tool};
 use super::style::Style;
+use crate::internal_topics::is_named_internal;
+use crate::topics::protect_applications;
+use crate::topics::spec::FORCING;
 
 /// The offset that deletes all records of a partition.
 const HIGH_WATERMARK: i64 = -1;
@@ -36,7 +41,7 @@ pub(super) const KAFKA: CommandSpec = CommandSpec {
 
 pub(super) const NATIVE: CommandSpec = CommandSpec {
     about: KAFKA.about,
-    sections: KAFKA.sections,
+    sections: &[("Options", &[OPTIONS, FORCING]), CONNECTION],
     rules: &[Required(&[OFFSET_JSON_FILE], "Missing required FILE")],
     examples: &[("Delete the records that a file selects", "offsets.json")],
     read_operands: |options| single_operand(options, OFFSET_JSON_FILE),
@@ -72,6 +77,7 @@ fn run(mut invocation: Invocation<'_>) -> Result<Output, ToolError> {
 
 async fn delete(session: &mut Session<()>, offsets: &Offsets) -> Result<(), ToolError> {
     let is_native = session.options.style == Style::Native;
+    protect_applications(session);
     let checked = check(session, offsets).await;
     // Kafka's tool announces the deletion even if it does not take place.
     let is_announced = !is_native || checked.as_ref().is_ok_and(ByPartition::is_empty);
@@ -117,9 +123,16 @@ async fn check(session: &mut Session<()>, offsets: &Offsets) -> Result<ByPartiti
     rejected.retain(|_, result| result.as_ref().is_err_and(|error| error.code() != Some(ErrorCode::OffsetOutOfRange)));
     for (partition, result) in &rejected {
         if result.as_ref().is_err_and(|error| error.code() == Some(ErrorCode::PolicyViolation)) {
-            session
-                .output
-                .warning(format_args!("{partition}: the topic's cleanup.policy does not allow deleting records."));
+            let groups = session.admin.list_groups(&ListGroupsOptions::default()).await?;
+            let owners = groups.iter().filter(|it| it.group_type == Some(GroupType::Streams)).map(|it| &it.group_id);
+            let reason = match owners.filter(|id| is_named_internal(&partition.topic, id)).max_by_key(|id| id.len()) {
+                Some(id) => format!(
+                    "the topic has the state of the Kafka Streams application {id}; if its cleanup.policy has delete, \
+                     --force deletes the records"
+                ),
+                None => "the topic's cleanup.policy does not allow deleting records".to_owned(),
+            };
+            session.output.warning(format_args!("{partition}: {reason}."));
         }
     }
     let accepted = offsets.keys().filter(|partition| !rejected.contains_key(*partition));

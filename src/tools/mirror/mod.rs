@@ -146,6 +146,7 @@ impl<'a> Clusters<'a> {
         };
         let application_id = format!("{}{}", self.prefix, self.from);
         if !topics.is_empty() && self.to != application_id {
+            self.source.check_has_no_state(group).await?;
             let reason =
                 format!("the mirrored changelog and repartition topics belong to application {application_id}");
             self.source.output.warning(format_args!("WARN {} will start without state: {reason}.", self.to));

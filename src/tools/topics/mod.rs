@@ -8,8 +8,9 @@ use std::collections::BTreeMap;
 
 use streamkeeper_base::types::{CollectMap, ErrorCode, topic_names};
 use streamkeeper_client::admin::{ByTopic, ConfigResourceType, TopicDescription};
+use streamkeeper_protocol::tags::Protection;
 
-use self::spec::{ACTIONS, CONFIG, DELETE_CONFIG, EXCLUDE_INTERNAL, IF_EXISTS, IF_NOT_EXISTS};
+use self::spec::{ACTIONS, CONFIG, DELETE_CONFIG, EXCLUDE_INTERNAL, FORCE, IF_EXISTS, IF_NOT_EXISTS};
 use super::advice::Missing;
 use super::command::{self, Invocation};
 use super::common_options::{ALTER, CREATE, DELETE, TOPIC};
@@ -18,6 +19,7 @@ use super::error::{Failure, without_class};
 use super::options::Options;
 use super::output::Output;
 use super::scope::{reject_glob, whole_name_regex};
+use super::style::Style;
 use super::table::{Table, Width};
 use super::{ToolError, operands};
 
@@ -55,6 +57,7 @@ fn action_and_topics(options: &mut Options) -> Result<(), ToolError> {
 }
 
 async fn execute(session: &mut Session, action: Action) -> Result<(), ToolError> {
+    protect_applications(session);
     match action {
         Action::List => list(session).await,
         Action::Describe => describe::run(session).await,
@@ -67,6 +70,13 @@ async fn execute(session: &mut Session, action: Action) -> Result<(), ToolError>
             report(session, deleted, |output, name| output.confirm(format_args!("Deleted topic {name}.")));
             Ok(())
         }
+    }
+}
+
+/// Has the broker refuse what would break an application. One of Kafka's scripts cannot be forced, so it does not ask.
+pub(super) fn protect_applications(session: &mut Session) {
+    if session.options.style == Style::Native {
+        session.admin.protection = if session.options.has(FORCE) { Protection::Forced } else { Protection::Strict };
     }
 }
 

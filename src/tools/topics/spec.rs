@@ -27,7 +27,7 @@ pub(crate) const NATIVE: CommandSpec = CommandSpec {
     sections: &[
         (ACTIONS_TITLE, &[ACTION_OPTIONS]),
         ("Topic selection", &[SELECTION]),
-        ("Topic configuration", &[LAYOUT, NATIVE_CONFIGS]),
+        ("Topic configuration", &[LAYOUT, NATIVE_CONFIGS, FORCING]),
         ("Filters for --describe (choose one)", &[FILTERS]),
         CONNECTION,
     ],
@@ -36,6 +36,7 @@ pub(crate) const NATIVE: CommandSpec = CommandSpec {
         Requires(ALTER, &[TOPIC], "Missing topic. Example: streamkeeper topics alter orders --partitions 6"),
         Requires(DELETE, &[TOPIC], "Missing topic. Example: streamkeeper topics delete orders"),
         All(RULES),
+        Conflicts(FORCE, &[LIST, DESCRIBE, CREATE]),
         Requires(
             ALTER,
             &[PARTITIONS, CONFIG, DELETE_CONFIG],
@@ -79,10 +80,10 @@ const SUBCOMMANDS: &[CommandSpec] = &[
         )
         .examples(&[("Describe a topic", "orders")]),
     page("alter", "Add partitions or change configs")
-        .takes("<TOPIC|REGEX>...", &[PARTITIONS, CONFIG, DELETE_CONFIG, IF_EXISTS])
+        .takes("<TOPIC|REGEX>...", &[PARTITIONS, CONFIG, DELETE_CONFIG, IF_EXISTS, FORCE])
         .examples(&[("Limit the size of each partition", "orders --config retention.bytes=1GiB")]),
     page("delete", "Delete topics and all their records")
-        .takes("<TOPIC|REGEX>...", &[IF_EXISTS])
+        .takes("<TOPIC|REGEX>...", &[IF_EXISTS, FORCE])
         .examples(&[("Delete a topic", "orders")]),
     get_offsets::NATIVE,
     delete_records::NATIVE,
@@ -131,6 +132,10 @@ options! {
         CONFIG = "config": Repeated("name=value");
         /// Reset this topic config to the broker default. May be repeated.
         DELETE_CONFIG = "delete-config": Repeated("name");
+    }
+    pub(crate) FORCING {
+        /// Make the change even if it breaks a Kafka Streams application.
+        FORCE = "force": Flag;
     }
     KAFKA_CONFIGS {
         /// With --create, set a topic config. May be repeated.

@@ -89,7 +89,8 @@ fn check_examples(command: &str, help: &str, address: &str) {
         run(&format!("{arguments} --help"));
         if options(help).contains(&"--bootstrap-server") && command != "restore" {
             let timeout = if command == "consume" { "-X default.api.timeout.ms=1" } else { "--timeout 1ms" };
-            let error = fail(&format!("{arguments} -b {address} {timeout}"));
+            let program = if example.contains(" -- ") { " -- true" } else { "" };
+            let error = fail(&format!("{arguments} -b {address} {timeout}{program}"));
             assert!(!error.contains(USAGE_HINT), "{example}: {error}");
         }
     }

@@ -174,10 +174,6 @@ async fn deploy_as_explained(server: &Process, cluster: &Process) {
     let explanation = explain(server, "shop");
     let setting = explanation.split(' ').find(|word| word.starts_with("streams.topology.override=")).expect("a code");
     run_commands(&format!("streamkeeper configs set -b {} group shop {setting}", server.bootstrap()));
-    // The code holds only at the offsets for which it was issued.
-    commit_offsets(&mut client, "shop", "orders", &[8]).await;
-    assert_eq!(run_instance(server, request.clone()).await, ErrorCode::StreamsInvalidTopology.code());
-    commit_offsets(&mut client, "shop", "orders", &[7]).await;
     assert_eq!(run_instance(server, request).await, 0);
     assert_eq!(committed_offset(cluster, "shop").await, 7);
     expect![[r"
@@ -386,33 +382,12 @@ async fn replicas_in_one_zone_and_missing_tags_get_warnings() {
 }
 
 #[tokio::test]
-async fn deleted_changelog_gets_a_warning_unless_the_group_is_empty() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
-    let log = dir.path().join("log");
-    let server = Launcher::ephemeral(dir.path()).argument("--dev").log(&log).start();
-    create_topics(&server, &[("orders", 1), ("live-s-changelog", 1), ("reset-s-changelog", 1)]).await;
-    let join = |group: &str| join_request(group, "m", &[("orders", format!("{group}-s-changelog").as_str())]);
-    let mut live = Member::new(server.bootstrap(), 1, join("live")).await;
-    assert_eq!(live.heartbeat().await.error_code, 0);
-    assert_eq!(run_instance(&server, join("reset")).await, 0);
-    run_commands(&format!("streamkeeper topics delete live-s-changelog reset-s-changelog -b {}", server.bootstrap()));
-    assert_eq!(live.heartbeat().await.error_code, 0);
-    for group in ["reset", "new"] {
-        assert_eq!(run_instance(&server, join(group)).await, 0);
-    }
-    assert_eq!(server.terminate(), Some(0));
-    let log = std::fs::read_to_string(log).expect("the log");
-    let warnings: Vec<&str> = log.lines().filter(|line| line.contains("a deleted changelog")).collect();
-    assert!(matches!(warnings.as_slice(), [warning] if warning.contains("live-s-changelog")), "{log}");
-}
-
-#[tokio::test]
 async fn steps_after_adding_partitions_allow_the_topology_change() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let server = start(dir.path());
     create_topics(&server, &[("orders", 1), ("shop-s-changelog", 1)]).await;
     assert_eq!(run_instance(&server, join_request("shop", "m", &[("orders", "shop-s-changelog")])).await, 0);
-    run_commands(&format!("streamkeeper topics alter orders --partitions 2 -b {}", server.bootstrap()));
+    run_commands(&format!("streamkeeper topics alter orders --partitions 2 --force -b {}", server.bootstrap()));
     let explanation = explain(&server, "shop");
     assert!(explanation.contains("streams.topology.updates=when-empty"), "{explanation}");
     assert_eq!(run_commands(&explanation), 1);

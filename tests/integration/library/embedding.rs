@@ -12,7 +12,7 @@ use streamkeeper::coordinator::{
 use streamkeeper::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use streamkeeper::protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use streamkeeper::protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
-use streamkeeper::protocol::messages::streams_group_heartbeat_request::TopicInfo;
+use streamkeeper::protocol::messages::streams_group_heartbeat_request::{TaskOffset, TopicInfo};
 use streamkeeper::protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use streamkeeper::protocol::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
@@ -323,6 +323,19 @@ async fn topology_change_is_judged_by_the_offsets_of_the_host() {
     assert_eq!(error_after_renaming_a_store(Some(3..3)).await, ErrorCode::None);
     for changelog in [Some(3..9), None] {
         assert_eq!(error_after_renaming_a_store(changelog).await, ErrorCode::StreamsInvalidTopology);
+    }
+}
+
+#[tokio::test]
+async fn local_state_is_judged_only_by_offsets_that_the_host_supplies() {
+    for (has_offsets, expected) in [(true, ErrorCode::StreamsInvalidTopology), (false, ErrorCode::None)] {
+        let host = Host::with(|builder| if has_offsets { builder.offsets(|_, _| 0..9) } else { builder }).await;
+        let mut request = kafka::Member::join_request("app", "member", "jobs");
+        let changelog = message!(TopicInfo { name: "app-store-changelog".into() });
+        request.topology.as_mut().unwrap().subtopologies[0].state_changelog_topics = vec![changelog];
+        assert_eq!(host.coordinator.streams_group_heartbeat(request.clone()).await.unwrap().error_code, 0);
+        request.task_offsets = Some(vec![message!(TaskOffset { subtopology_id: "0".into(), offset: 500 })]);
+        assert_eq!(host.coordinator.streams_group_heartbeat(request).await.unwrap().error_code, expected.code());
     }
 }
 

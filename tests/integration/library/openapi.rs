@@ -309,6 +309,7 @@ async fn use_groups(api: &mut Api, prefix: &str, name: &str) {
     api.expect(404, &format!("GET {group}/members"), &Value::Null);
     let _member = Member::join(api.server.bootstrap(), name, "first", name).await;
     api.get(&format!("/groups/{name}/wait?for=stable&members=1"));
+    api.get(&format!("/groups/{name}/ready?instance=first"));
     api.expect(400, &format!("GET /groups/{name}/wait?for=ready"), &Value::Null);
     let mut changed = Member::new(api.server.bootstrap(), 1, Member::join_request(name, "second", "other")).await;
     assert_ne!(changed.heartbeat().await.error_code, 0);
@@ -347,6 +348,7 @@ async fn explain_other_group_types(api: &mut Api) {
     });
     assert_eq!(call!(client, ShareGroupHeartbeat 1, share).error_code, 0);
     api.get("/groups/share/explain");
+    api.expect(503, "GET /groups/share/ready?instance=a", &Value::Null);
     assert!(api.get("/history?group=share")["events"].is_array());
     api.expect(400, "GET /history?limit=0", &Value::Null);
 }

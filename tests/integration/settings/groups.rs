@@ -99,11 +99,22 @@ fn stateful_join(member: &str) -> StreamsGroupHeartbeatRequest {
     request
 }
 
+/// A process that the group knows may report state that the empty logs lack.
+async fn join_and_leave(broker: &mut Broker, member: &str) {
+    for member_epoch in [0, -1] {
+        let mut request = stateful_join(member);
+        request.member_epoch = member_epoch;
+        request.topology.take_if(|_| member_epoch != 0);
+        assert_eq!(broker.call(request, 1).await.error_code, 0);
+    }
+}
+
 /// Gives four stateful tasks to one member, and returns the response to a second, whose copies are 20,000 records
 /// behind.
 async fn join_second_stateful_member(broker: &mut Broker) -> StreamsGroupHeartbeatResponse {
     create_topic(&mut broker.client, "input", 4).await;
     create_topic(&mut broker.client, "changelog", 4).await;
+    join_and_leave(broker, "b").await;
     assert_eq!(task_count(broker.call(stateful_join("a"), 1).await.active_tasks), 4);
     let offsets = |offset| {
         let task =

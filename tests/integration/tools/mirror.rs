@@ -177,7 +177,8 @@ async fn streams_application_needs_its_whole_changelog() {
         let from = format!("--from {group}");
         clusters.assert_rejected(&from, &format!("partition {changelog}-0: the mirror has not caught up"));
         assert!(clusters.copy(&format!("{from} --topic lines --dry-run")).ends_with("exact\nexit code 0"));
-        assert!(clusters.copy(&format!("{from} --to other --dry-run")).contains("WARN other will start without state"));
+        let forced = clusters.copy(&format!("{from} --to other --dry-run --force"));
+        assert!(forced.contains("WARN other will start without state"));
         clusters.append(target, &changelog, "y");
         let mut producer = TxnProducer::new(source.server.bootstrap(), group).await;
         assert_eq!(producer.write(&changelog, 0, 1).await, 0);

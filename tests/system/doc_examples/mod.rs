@@ -30,9 +30,9 @@ const PAGES: &[&str] = &[
     "docs/test-control.md",
 ];
 
-/// Commands that contain one of these strings are skipped: other tests run them, or they need Kafka's tools or another
-/// broker.
-const SKIP_MARKERS: &[&str] = &["cargo ", "STREAMKEEPER_", "#!/bin/sh", ".sh "];
+/// Commands that contain one of these strings are skipped: other tests run them, or they need Kafka's tools, an
+/// application or another broker.
+const SKIP_MARKERS: &[&str] = &["cargo ", "STREAMKEEPER_", "#!/bin/sh", ".sh ", "java -jar"];
 
 /// A documented command and the output shown for it.
 #[derive(Debug)]

@@ -245,6 +245,7 @@ tests:
       - {series: 'streamkeeper_group_overdue_members{instance="bad", group="g"}', values: "1 stale 1 stale 1 stale 1 stale 1 stale 1 stale"}
       - {series: 'streamkeeper_group_overdue_members{instance="well", group="g"}', values: "_ 1 stale"}
       - {series: 'streamkeeper_group_crash_loop_departures{instance="bad", group="g"}', values: "3 9 stale"}
+      - {series: 'streamkeeper_group_lost_state_topics{instance="bad", group="g"}', values: "3 9 stale"}
       - {series: 'streamkeeper_group_paused_retention_ratio{instance="bad", group="g"}', values: "0.8x30"}
       - {series: 'streamkeeper_group_paused_retention_ratio{instance="well", group="g"}', values: "0.7x30"}
       - {series: 'streamkeeper_group_deleted_unread_offsets{instance="bad", group="g"}', values: "_ 60 stale"}
@@ -259,6 +260,7 @@ tests:
           - {labels: '{alertname="StreamkeeperPartitionStuck", instance="bad"}', value: 1}
           - {labels: '{alertname="StreamkeeperMembersOverdue", instance="bad"}', value: 1}
           - {labels: '{alertname="StreamkeeperCrashLoop", instance="bad"}', value: 1}
+          - {labels: '{alertname="StreamkeeperStateLost", instance="bad"}', value: 1}
           - {labels: '{alertname="StreamkeeperPausedNearRetention", instance="bad"}', value: 1}
           - {labels: '{alertname="StreamkeeperUnreadRecordsDeleted", instance="bad"}', value: 1}
           - {labels: '{alertname="StreamkeeperTransactionOpen", instance="bad"}', value: 1}

@@ -26,10 +26,10 @@ use streamkeeper_protocol::mutations;
 use streamkeeper_state::coordinator::OffsetCommitValue;
 use streamkeeper_state::coordinator::classic::records::{GroupMetadataValue, MemberMetadata};
 use streamkeeper_state::coordinator::streams::records::{
-    CopartitionGroup, Endpoint, GlobalStoreDescription, NodeDescription, StreamsGroupCurrentMemberAssignmentValue,
-    StreamsGroupMemberMetadataValue, StreamsGroupMetadataValue, StreamsGroupTargetAssignmentMemberValue,
-    StreamsGroupTargetAssignmentMetadataValue, StreamsGroupTopologyDescriptionValue, StreamsGroupTopologyValue,
-    Subtopology, SubtopologyDescription, TopicInfo,
+    CopartitionGroup, Endpoint, GlobalStoreDescription, NodeDescription, PreviousTopology,
+    StreamsGroupCurrentMemberAssignmentValue, StreamsGroupLineageValue, StreamsGroupMemberMetadataValue,
+    StreamsGroupMetadataValue, StreamsGroupTargetAssignmentMemberValue, StreamsGroupTargetAssignmentMetadataValue,
+    StreamsGroupTopologyDescriptionValue, StreamsGroupTopologyValue, Subtopology, SubtopologyDescription, TopicInfo,
 };
 use streamkeeper_state::coordinator::streams::tasks::{ActiveTasks, AssignedTasks, TaskSet, Tasks};
 use streamkeeper_state::metadata::{ClusterValue, ConfigValue, TopicValue};
@@ -211,6 +211,21 @@ fn golden_values_of_groups() {
         OffsetCommit v1 e5010001010000000000000001020000003a2a00000000000000ffffffff04000000000000006e6f74650068e5cf8b010000010500000000000000aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa00a54717cb
         PendingOffset v1 e58f000101000000000000000102000000422a00000000000000ffffffff04000000000000006e6f74650068e5cf8b010000010500000000000000aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa010900000000000000e8f63924
     "]].assert_eq(&lines.concat());
+}
+
+#[test]
+fn golden_value_of_a_lineage() {
+    let lineage = StreamsGroupLineageValue {
+        emptied_topics: ["t".into()].into(),
+        processes: [("p".into(), 7)].into(),
+        knows_all_processes: true,
+        is_topology_imported: false,
+        change_count: 2,
+        previous_topology: Some(PreviousTopology { checksum: 3, offsets_checksum: 4 }),
+    };
+    expect_test::expect![[r"
+        StreamsGroupLineage v1 e5930001010000000000000001020000003501000000000000000100000000000000740100000000000000010000000000000070070000000100020000000103000000040000002d6ad3c2
+    "]].assert_eq(&line(&Key::Group(Kind::of_type(147), "g".into(), Arc::from("")), 1, &lineage));
 }
 
 fn topology_description() -> StreamsGroupTopologyDescriptionValue {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use streamkeeper_base::config::Config;
-use streamkeeper_base::types::{ClusterId, Lsn, Offset, Rng, TopicId, TopicName, TopicPartition};
+use streamkeeper_base::types::{ClusterId, GroupId, Lsn, Offset, Rng, TopicId, TopicName, TopicPartition};
 use streamkeeper_cluster::partitions::{LogEndOffsetValue, LogStartOffsetValue, Record};
 use streamkeeper_log::SegmentSettings;
 use streamkeeper_node::segment_settings::segment_settings;
@@ -14,6 +14,8 @@ use streamkeeper_platform::clock::Clock;
 use streamkeeper_protocol::Response;
 use streamkeeper_runtime::checkpoint::dirty::DirtyState;
 use streamkeeper_runtime::engine::Identity;
+use streamkeeper_state::coordinator::Coordinator;
+use streamkeeper_state::coordinator::streams::records::StreamsGroupTopologyValue;
 use streamkeeper_state::{Env, ReplyTo, RequestContext};
 use streamkeeper_storage::journal::Entry;
 use streamkeeper_storage::store::{Change, DataDir, StoreBuilder, StoreError};
@@ -60,6 +62,13 @@ impl NewState {
             Some(Reply::Response(response)) => Ok(response),
             _ => Err(Unavailable::unexpected_reply("Reply::Response")),
         }
+    }
+
+    pub fn import_topology(&mut self, group_id: &GroupId, topology: StreamsGroupTopologyValue) {
+        let (mut items, mut step) = Default::default();
+        self.engine.add_group_records(&Coordinator::import_topology(&self.engine.env, group_id, topology), &mut items);
+        self.engine.finish(items, Lsn(0), Vec::new(), Reply::Done, &mut step);
+        step.entry.iter().chain(&step.excess).for_each(|entry| self.changes.track::<Cluster>(entry));
     }
 
     pub(super) fn segment_settings(&self, topic: TopicId) -> SegmentSettings {

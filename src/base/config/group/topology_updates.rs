@@ -24,8 +24,8 @@ pub(super) const TOPOLOGY_OVERRIDE: Key = Key {
     default: None,
     bounds: Bounds::Any,
     synonym: None,
-    doc: "Lets the group accept one topology that may lose or mix data. The value is the code from the \
-          rejection, which matches only that topology at those offsets.",
+    doc: "Lets the group accept one join that may lose or mix data. The value is the code from the rejection, or \
+          several with commas between them.",
     ..TOPOLOGY_UPDATES
 };
 

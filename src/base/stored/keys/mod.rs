@@ -91,6 +91,7 @@ table::keys! {
         0x53, 21, "StreamsGroupTargetAssignmentMember", Member;
         0x63, 22, "StreamsGroupCurrentMemberAssignment", Member;
         0x73, 145, "StreamsGroupTopologyDescription", Group;
+        0x74, 147, "StreamsGroupLineage", Group;
     }
 
     /// Share partitions have their own space, because checkpoints assume that no deleted prefix starts with another. In

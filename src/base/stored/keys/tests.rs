@@ -312,5 +312,6 @@ fn golden_keys() {
          21 StreamsGroupTargetAssignmentMember(group "g\0x", member "m") 056700ff780000536d
          22 StreamsGroupCurrentMemberAssignment(group "g\0x", member "m") 056700ff780000636d
         145 StreamsGroupTopologyDescription(group "g\0x") 056700ff78000073
+        147 StreamsGroupLineage(group "g\0x") 056700ff78000074
     "#]].assert_eq(&lines.collect::<String>());
 }

@@ -51,7 +51,7 @@ fn describe(submission: &PendingInput) -> String {
         Input::Extension(ClusterInput::Partitions(partitions::Input::Append(partitions::Append { batch, .. }))) => {
             format!("append of {} bytes", batch.len())
         }
-        Input::Extension(ClusterInput::Partitions(partitions::Input::AdvanceLogStartOffset { partition, .. })) => {
+        Input::Extension(ClusterInput::Trim { partition, .. }) => {
             format!("advance log start of {}", partition.partition)
         }
         Input::Metadata(metadata::Input::CreateTopics(_)) => "create".to_owned(),

@@ -12,6 +12,7 @@ use streamkeeper_protocol::messages::delete_records_response::{
     DeleteRecordsPartitionResult, DeleteRecordsTopicResult,
 };
 use streamkeeper_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
+use streamkeeper_protocol::tags::Protection;
 
 use super::duplicates::dedup_partitions;
 use super::per_partition::{PartitionInputs, PartitionResults};
@@ -20,6 +21,7 @@ use crate::context::Context;
 
 pub(crate) fn submit(context: &Context, request: DeleteRecordsRequest, slot: Slot) -> Work<DeleteRecordsResponse> {
     let image = context.handle().image();
+    let protection = Protection::of(&request.unknown_tagged_fields);
     let mut inputs = PartitionInputs::new();
     let topics = request.topics.into_iter().map(|topic| {
         let partitions = topic.partitions.into_iter();
@@ -34,7 +36,9 @@ pub(crate) fn submit(context: &Context, request: DeleteRecordsRequest, slot: Slo
         inputs.add_topic(name, partitions);
     }
     let requester = context.requester();
-    let call = |to, (partition, offset)| calls::advance_log_start(to, partition, offset).by(Arc::clone(&requester));
+    let call = |to, (partition, offset)| {
+        calls::advance_log_start(to, partition, offset, protection).by(Arc::clone(&requester))
+    };
     inputs.submit(slot, call, build_response)
 }
 

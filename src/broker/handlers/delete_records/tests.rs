@@ -36,11 +36,7 @@ async fn partition_results_keep_the_request_order() {
     let submitted: Vec<_> = submissions
         .iter()
         .map(|submission| match submission.input() {
-            Input::Extension(ClusterInput::Partitions(partitions::Input::AdvanceLogStartOffset {
-                partition,
-                offset,
-                ..
-            })) => (*partition, *offset),
+            Input::Extension(ClusterInput::Trim { partition, offset, .. }) => (*partition, *offset),
             other => panic!("{other:?}"),
         })
         .collect();
@@ -69,10 +65,7 @@ async fn last_offset_of_a_duplicate_partition_wins() {
     let mut submissions = fixture.inbox.next().await;
     assert_eq!(submissions.len(), 1);
     let submission = submissions.remove(0);
-    assert!(matches!(
-        submission.input(),
-        Input::Extension(ClusterInput::Partitions(partitions::Input::AdvanceLogStartOffset { offset: Offset(2), .. }))
-    ));
+    assert!(matches!(submission.input(), Input::Extension(ClusterInput::Trim { offset: Offset(2), .. })));
     submission.reply(Ok(Reply::Extension(ClusterReply::Partitions(partitions::Reply::LogStartOffset {
         low_watermark: Offset(2),
     }))));

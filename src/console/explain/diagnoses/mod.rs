@@ -1,4 +1,4 @@
-//! Diagnoses, each with the steps that resolve it: a crash loop, and in a streams group a changed topology, mismatched
+//! Diagnoses, each with the steps that resolve it: a crash loop, and in a streams group lost state, a changed topology, mismatched
 //! partition counts or a pending shutdown.
 
 pub(super) mod crash_loop;
@@ -18,7 +18,7 @@ use super::commands::Commands;
 /// A situation that needs more than one sentence, and what to do about it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Diagnosis {
-    /// `crash_loop`, `topology_accepted`, `topology_waiting`, `topology_rejected`, `partition_mismatch`,
+    /// `crash_loop`, `state_lost`, `topology_accepted`, `topology_waiting`, `topology_rejected`, `partition_mismatch`,
     /// `shutdown_requested` or `shutdown_loop`.
     kind: String,
     title: String,
@@ -66,7 +66,8 @@ pub(crate) fn of(
     let shutdown = group.waits.iter().find_map(|wait| shutdown(wait, &application));
     let changes = streams.topology_changes.iter().map(|change| topology::diagnosis(change, &application, now));
     let mismatch = streams.mismatched_topics.as_ref().map(|topics| topology::partition_mismatch(topics, &application));
-    shutdown.into_iter().chain(crash_loop).chain(changes).chain(mismatch).collect()
+    let lost = group.stats.findings.lost_state.as_ref().map(|lost| topology::lost_state(lost, &application));
+    lost.into_iter().chain(shutdown).chain(crash_loop).chain(changes).chain(mismatch).collect()
 }
 
 /// Explains a shutdown request that restarted instances run into, or would.
@@ -98,8 +99,10 @@ fn shutdown(wait: &Wait, application: &Application<'_>) -> Option<Diagnosis> {
 }
 
 fn stop_all_instances(application: &Application<'_>) -> Step {
-    let text = "Stop all instances, keep them from being restarted, and wait until the group is empty. \
-                Offsets that are older than offsets.retention.minutes can then expire.";
+    let mut text = "Stop all instances, keep them from being restarted, and wait until the group is empty.".to_owned();
+    if application.streams.subtopologies.iter().all(|it| it.state_changelog_topics.is_empty()) {
+        text += " Offsets that are older than offsets.retention.minutes can then expire.";
+    }
     Step::new(text, application.commands.wait_until_empty(application.streams.config.streams_session_timeout_ms))
 }
 

@@ -1,10 +1,14 @@
 //! The text of a topology change: its outcome, the differences, the effect on state, and the remaining steps.
 //!
-//! No command deletes data or overrides a rejection, because the broker cannot know which copy of the state is good.
+//! No command overrides the rejection of a change, because the broker cannot know which copy of the state is good.
+
+use std::collections::BTreeSet;
 
 use streamkeeper_base::config::TopologyUpdates;
-use streamkeeper_base::types::TimestampMs;
+use streamkeeper_base::types::{TimestampMs, TopicName};
+use streamkeeper_state::coordinator::streams::LostState;
 use streamkeeper_state::coordinator::streams::explain::{Bounded, Difference, HazardKind, Outcome, TopologyChange};
+use streamkeeper_state::coordinator::streams::records::Subtopology;
 
 use super::{Application, Diagnosis, Step, stop_all_instances};
 use crate::explain::format_span;
@@ -37,8 +41,8 @@ pub(super) fn diagnosis(change: &TopologyChange, application: &Application<'_>, 
         kind: format!("topology_{verdict}"),
         title: format!("Topology change {verdict}"),
         summary,
-        differences: sentences(&change.diff.differences, ToString::to_string),
-        state_changes: sentences(&change.diff.hazards, |hazard| format!("Unsafe: {hazard}")),
+        differences: change.diff.differences.sentences(ToString::to_string),
+        state_changes: change.diff.hazards.sentences(|hazard| format!("Unsafe: {hazard}")),
         steps,
     }
 }
@@ -47,8 +51,8 @@ pub(super) fn diagnosis(change: &TopologyChange, application: &Application<'_>, 
 pub(super) fn partition_mismatch(topics: &Bounded<Difference>, application: &Application<'_>) -> Diagnosis {
     let summary = "The group gets no tasks, because its internal topics do not match its source topics. Follow the \
                    steps only if a source topic's partition count has changed. Otherwise an internal topic was \
-                   altered or created with the wrong count: keep each state.dir, and see \"A deleted internal topic\" \
-                   in docs/topology-changes.md. Do not add partitions to a changelog: the state would stay in the old \
+                   altered or created with the wrong count: keep each state.dir, and see \"Lost state\" in \
+                   docs/streams-state.md. Do not add partitions to a changelog: the state would stay in the old \
                    partitions while keys move to others.";
     let keep_state = "To keep the state, deploy a topology change that repartitions the input to the old count with \
                       Repartitioned.numberOfPartitions, and set the override from its rejection. Keep the names of all \
@@ -65,9 +69,38 @@ pub(super) fn partition_mismatch(topics: &Bounded<Difference>, application: &App
         kind: "partition_mismatch".to_owned(),
         title: "Partition counts do not match".to_owned(),
         summary: summary.to_owned(),
-        differences: sentences(topics, ToString::to_string),
+        differences: topics.sentences(ToString::to_string),
         state_changes: Vec::new(),
         steps,
+    }
+}
+
+pub(super) fn lost_state(lost: &LostState, application: &Application<'_>) -> Diagnosis {
+    let sources = application.streams.subtopologies.iter().flat_map(Subtopology::sources).map(TopicName::as_str);
+    let inputs = Vec::from_iter(sources.collect::<BTreeSet<_>>()).join(",");
+    let commands = application.commands;
+    let remedies = [
+        Step::new("Choose one of three ways. With a backup, restore the state with its offsets.", commands.restore()),
+        Step::new("Or rebuild the state from the input that is still retained.", commands.reset_application(&inputs)),
+        Step::new(
+            "Or accept the loss, and go on from the current offsets.",
+            commands.set_override(&lost.override_code),
+        ),
+    ];
+    let start = Step::new("Then delete the application's directory in each state.dir, and start it.", None);
+    let outlook = if lost.is_accepted {
+        "The override accepts that."
+    } else {
+        "The results would be wrong, so no instance can join."
+    };
+    let stop = application.has_live_members.then(|| stop_all_instances(application));
+    Diagnosis {
+        kind: "state_lost".to_owned(),
+        title: "State is lost".to_owned(),
+        summary: format!("{} {outlook}", lost.summary()),
+        differences: Vec::new(),
+        state_changes: Vec::new(),
+        steps: stop.into_iter().chain(remedies.into_iter().filter(|_| !lost.is_accepted)).chain([start]).collect(),
     }
 }
 
@@ -163,16 +196,8 @@ const fn remedy(kind: HazardKind, can_old_version_run: bool) -> &'static str {
              is harmless if the same operators read it. The old version cannot run to drain it."
         }
         HazardKind::Leftover => {
-            "Give each new store and repartition topic a name that no earlier version has used. A rollback to the \
-             version that wrote the records is harmless if the group has consumed none of their input since."
+            "Give each new store and repartition topic a name that no earlier version has used. A store that comes \
+             back lacks the input that the group has consumed meanwhile, which is harmless only if it can do without."
         }
     }
-}
-
-fn sentences<T>(entries: &Bounded<T>, sentence: impl Fn(&T) -> String) -> Vec<String> {
-    let mut sentences: Vec<String> = entries.first.iter().map(sentence).collect();
-    if entries.omitted_count > 0 {
-        sentences.push(format!("… and {} more.", entries.omitted_count));
-    }
-    sentences
 }

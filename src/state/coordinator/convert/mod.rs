@@ -47,9 +47,11 @@ pub(super) fn replace_empty_group(coordinator: &Coordinator, soft: &mut Soft, re
             soft.consumers.remove(&group_id);
             group.tombstones(&group_id)
         }
-        GroupKind::Streams(_) => {
+        GroupKind::Streams(group) => {
             streams::timers::clear_group(soft, &group_id);
-            streams_tombstones(group_id)
+            let lineage =
+                group.lineage.is_some().then(|| Record::StreamsGroupLineage { group: group_id.clone(), value: None });
+            lineage.into_iter().chain(streams_tombstones(group_id)).collect()
         }
     };
     let has_old_type_records = records.iter().any(|record| record.group_type() == Some(group.kind.group_type()));
@@ -58,7 +60,7 @@ pub(super) fn replace_empty_group(coordinator: &Coordinator, soft: &mut Soft, re
     }
 }
 
-/// The tombstones for all records of a streams group that has no members.
+/// The tombstones for the records that any streams group without members may have.
 fn streams_tombstones(group: GroupId) -> Vec<Record> {
     vec![
         Record::StreamsGroupTopologyDescription { group: group.clone(), value: None },

@@ -6,6 +6,7 @@ use streamkeeper_base::types::{MetadataImage, TopicName};
 use streamkeeper_protocol::shortened;
 
 use super::departures::Stall;
+use crate::coordinator::streams::LostState;
 
 /// The maximum number of names kept per list. Further names are only counted.
 const NAMES_MAX: usize = 5;
@@ -29,6 +30,7 @@ pub struct Findings {
     pub disconnected_members: NameSample,
     /// The partitions whose owners keep going away.
     pub crash_loops: Vec<Stall>,
+    pub lost_state: Option<LostState>,
     /// The number of partitions or active tasks across all members. May be 0 if no member is idle.
     pub assigned_count: usize,
     /// Whether records of a share group wait for their dead letters.

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use streamkeeper_base::config::RESTORE_UNFINISHED;
 use streamkeeper_base::types::{ErrorCode, GroupId, TopicId, TopicImage, TopicName};
 use streamkeeper_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use streamkeeper_protocol::messages::offset_commit_response::{
@@ -57,9 +58,6 @@ pub(crate) fn decide(
     let (response, mut accepted_offsets) = commit.evaluate(group_error);
     if is_reset && let Some(members) = members() {
         members.raise_fence(soft, positions(&accepted_offsets));
-        for (_, value) in &mut accepted_offsets {
-            value.expire_timestamp = Some(OffsetCommitValue::RESET_MARK);
-        }
     } else if is_from_member
         && !soft.fences.is_empty()
         && let Some(members) = members()
@@ -69,13 +67,18 @@ pub(crate) fn decide(
     }
 
     let group = GroupId::from(&*context.request.group_id);
-    let records = accepted_offsets.into_iter().map(|((topic, partition), value)| Record::OffsetCommit {
-        group: group.clone(),
-        topic,
-        partition,
-        value: Some(value),
+    // A restore sets the offsets that belong to its state, so it is no reset.
+    let is_into_streams =
+        !is_from_member && !accepted_offsets.is_empty() && coordinator.streams_group(&group).is_some();
+    let is_restore = is_into_streams && env.image.group_config(&group, RESTORE_UNFINISHED.name).is_some();
+    let records = accepted_offsets.into_iter().map(|((topic, partition), mut value)| {
+        if is_reset || is_into_streams && !is_restore {
+            value.expire_timestamp = Some(OffsetCommitValue::RESET_MARK);
+        }
+        Record::OffsetCommit { group: group.clone(), topic, partition, value: Some(value) }
     });
-    let records: Vec<_> = records.collect();
+    let mut records: Vec<_> = records.collect();
+    records.extend(is_restore.then(|| coordinator.end_of_loss(&group)).flatten());
     if let Err(error) = coordinator.check_memory(env, &records) {
         let code = if context.request.member_id.is_empty() { capacity::NO_ROOM_FOR_TOOL } else { error.code };
         return Decision::respond(context, commit.evaluate(Some(code)).0, required_lsn);

@@ -124,7 +124,8 @@ impl<'a> Sweep<'a> {
     ) -> Option<Position> {
         step.spend(1);
         let retention_start = group_rules::retention_start(group, live)?;
-        if !Holds::of(self.image, id, self.wall).is_empty() {
+        let has_state = group.kind.as_streams().is_some_and(|streams| streams.has_state(self.image));
+        if has_state || !Holds::of(self.image, id, self.wall).is_empty() {
             return None;
         }
         let initial_record_count = step.records.len();

@@ -70,7 +70,7 @@ impl CommittedOffset {
     }
 
     /// Whether an operator has set the offset in a running group.
-    pub(super) fn is_reset(&self) -> bool {
+    pub(in crate::coordinator) fn is_reset(&self) -> bool {
         matches!(&self.extra, Extra::Expiring(it) if it.expire_timestamp == OffsetCommitValue::RESET_MARK)
     }
 }

@@ -5,16 +5,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use streamkeeper_base::types::{MemberId, ProcessId, TopicName};
+use streamkeeper_base::types::{MemberId, MetadataImage, ProcessId, TopicName};
 
 use super::ownership::Ownership;
 use super::reconcile::MemberState;
 use super::records::{
-    StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMetadataValue, StreamsGroupTopologyDescriptionValue,
-    StreamsGroupTopologyValue,
+    StreamsGroupCurrentMemberAssignmentValue, StreamsGroupLineageValue, StreamsGroupMetadataValue,
+    StreamsGroupTopologyDescriptionValue, StreamsGroupTopologyValue,
 };
 use super::state::StreamsGroupState;
 use super::tasks::{ActiveTasks, AssignedTasks, SubtopologyId, TaskSet, Tasks};
+use super::topology;
 use crate::coordinator::members::epochs::FIRST_EPOCH;
 use crate::coordinator::members::{BaseGroup, Claims};
 
@@ -30,6 +31,8 @@ pub struct StreamsGroup {
     pub(in crate::coordinator) topology: Option<StreamsGroupTopologyValue>,
     /// The topology description (record type 145).
     pub(super) topology_description: Option<StreamsGroupTopologyDescriptionValue>,
+    /// The origin of the group's state (record type 147).
+    pub(in crate::coordinator) lineage: Option<StreamsGroupLineageValue>,
     /// The processes that hold each task.
     pub(super) ownership: Ownership,
     /// The members, ordered by their process.
@@ -139,15 +142,22 @@ impl StreamsGroup {
         if self.is_reconciled() { StreamsGroupState::Stable } else { StreamsGroupState::Reconciling }
     }
 
-    /// The changelogs that existed at the last heartbeat. An empty group has none, because it may have been reset.
-    pub fn changelogs_in_use(&self) -> impl Iterator<Item = &str> {
-        let running = self.topology.as_ref().filter(|topology| !self.is_empty() && self.has_validated(topology));
-        let subtopologies = running.into_iter().flat_map(|topology| &topology.subtopologies);
-        subtopologies.flat_map(|subtopology| &subtopology.state_changelog_topics).map(|topic| topic.name.as_str())
+    /// Whether one of the group's changelogs exists. Its state is valid only together with the group's offsets.
+    pub(in crate::coordinator) fn has_state(&self, image: &MetadataImage) -> bool {
+        let subtopologies = self.topology.iter().flat_map(|topology| &topology.subtopologies);
+        subtopologies.flat_map(|it| &it.state_changelog_topics).any(|topic| image.topic(&topic.name).is_some())
+    }
+
+    /// Whether `offered` is the group's topology.
+    pub(super) fn has_topology(&self, offered: &StreamsGroupTopologyValue) -> bool {
+        self.topology.as_ref().is_some_and(|stored| topology::is_same(offered, stored))
     }
 
     /// Whether all of the group's records have been deleted, so that the group no longer exists.
     pub(in crate::coordinator) fn has_no_records(&self) -> bool {
-        self.base.has_no_records() && self.topology.is_none() && self.topology_description.is_none()
+        self.base.has_no_records()
+            && self.topology.is_none()
+            && self.topology_description.is_none()
+            && self.lineage.is_none()
     }
 }

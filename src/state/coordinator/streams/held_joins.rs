@@ -44,10 +44,11 @@ pub(in crate::coordinator) fn join(
     }
     let offsets = logs.read(coordinator, soft, env, &context.request);
     let member_id = MemberId::from(&*context.request.member_id);
-    let (response, mut decision) = match heartbeat::handle(coordinator, soft, env, context, Origin::Member(&offsets)) {
-        Ok(accepted) => accepted,
-        Err(error) => return heartbeat::reject(coordinator, soft, env, context, error),
-    };
+    let (response, mut decision) =
+        match heartbeat::handle(coordinator, soft, env, context, Origin::Member(&offsets, logs.local())) {
+            Ok(accepted) => accepted,
+            Err(error) => return heartbeat::reject(coordinator, soft, env, context, error),
+        };
 
     decision.required_lsn = coordinator.heartbeat_lsn(env, &group_id, JOIN_EPOCH);
     // If held joins like this one would exceed the limit, it gets its response immediately.

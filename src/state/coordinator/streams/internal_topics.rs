@@ -12,7 +12,7 @@ use streamkeeper_protocol::shortened;
 
 use super::config;
 use crate::Env;
-use crate::coordinator::{Coordinator, Effect, InternalTopic, Soft};
+use crate::coordinator::{Effect, InternalTopic, Soft};
 
 /// The maximum number of failed topics listed in a status detail.
 const LISTED_FAILURES_MAX: usize = 3;
@@ -99,19 +99,6 @@ impl TopicCreations {
         if let Some(failure) = failure {
             self.failed.insert(topic, failure);
         }
-    }
-}
-
-impl Coordinator {
-    /// Whether a streams group creates this topic when it is missing, with the partition count and configs it needs.
-    ///
-    /// Kafka Streams starts each such name with the group id and a hyphen, so no other group has to be searched.
-    pub fn creates_topic(&self, name: &TopicName) -> bool {
-        let group_ids = name.as_str().match_indices('-').filter_map(|(end, _)| name.as_str().get(..end));
-        let topologies = group_ids.filter_map(|group_id| self.streams_group(group_id)?.topology.as_ref());
-        topologies.flat_map(|topology| &topology.subtopologies).any(|subtopology| {
-            subtopology.internal_topics().any(|topic| topic.name == *name) && !subtopology.source_topics.contains(name)
-        })
     }
 }
 

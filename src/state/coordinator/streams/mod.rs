@@ -22,6 +22,7 @@ mod holds;
 pub(super) mod internal_topics;
 mod invariants;
 mod lags;
+mod lineage;
 mod logs;
 mod member;
 mod membership;
@@ -29,6 +30,7 @@ pub mod moves;
 pub(super) mod offload;
 mod offset_rules;
 mod ownership;
+mod protection;
 mod reconcile;
 pub mod records;
 pub(super) mod replay;
@@ -43,6 +45,7 @@ pub(super) mod timers;
 mod topology;
 pub(super) mod topology_description;
 mod topology_update;
+mod trial;
 mod wire;
 
 #[cfg(any(test, feature = "test-support"))]
@@ -51,7 +54,9 @@ pub mod test_support;
 pub(crate) mod tests;
 
 pub use group::StreamsGroup;
-pub use logs::Logs;
+pub use lineage::LostState;
+pub use logs::{LocalLogs, Logs};
+pub use protection::TopicGuard;
 pub(crate) use soft::SoftGroup;
 pub(super) use soft::account_task_offsets;
 pub use state::StreamsGroupState;

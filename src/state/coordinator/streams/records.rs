@@ -1,5 +1,5 @@
 //! The record values of streams groups: types 17 and 19 to 23, which follow Kafka's `StreamsGroup*Value.json` schemas,
-//! and the Streamkeeper-specific type 145.
+//! and the Streamkeeper-specific types 145 and 147.
 //!
 //! These structs are written to disk, so the compatibility rule on [`crate::coordinator::Record`] applies. In
 //! text output the fields have Kafka's names.
@@ -114,6 +114,41 @@ pub struct StreamsGroupTopologyValue {
     pub topology_id: Option<String>,
     /// The subtopologies, sorted by id. The order in which they were sent is not significant.
     pub subtopologies: Vec<Subtopology>,
+}
+
+impl StreamsGroupTopologyValue {
+    /// The changelogs that are not source topics.
+    pub(crate) fn own_changelogs(&self) -> impl Iterator<Item = &TopicInfo> {
+        self.subtopologies.iter().flat_map(|subtopology| {
+            subtopology.state_changelog_topics.iter().filter(|topic| !subtopology.source_topics.contains(&topic.name))
+        })
+    }
+}
+
+/// What is known about the origin of the group's state (record type 147).
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct StreamsGroupLineageValue {
+    /// The internal topics that have lost needed records since the last accepted join.
+    pub emptied_topics: BTreeSet<TopicName>,
+    /// The processes that may have local state, each with the last leader epoch in which it was a member.
+    pub processes: BTreeMap<ProcessId, i32>,
+    /// Whether `processes` has every process that has joined since the changelogs began.
+    pub knows_all_processes: bool,
+    /// Whether the topology is from another cluster's description, which has only the topics of each subtopology right.
+    pub is_topology_imported: bool,
+    /// The number of accepted topology changes.
+    pub change_count: i32,
+    pub previous_topology: Option<PreviousTopology>,
+}
+
+/// The topology that the last change has replaced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct PreviousTopology {
+    pub checksum: u32,
+    /// A checksum of the group's offsets at that change.
+    pub offsets_checksum: u32,
 }
 
 /// A connected component of the processor graph.

@@ -1,4 +1,4 @@
-//! Replays records (types 17, 19 to 23 and 145) into a streams group.
+//! Replays records (types 17, 19 to 23, 145 and 147) into a streams group.
 
 use std::collections::BTreeMap;
 
@@ -18,6 +18,7 @@ impl StreamsGroup {
                 self.topology.clone_from(value);
             }
             Record::StreamsGroupTopologyDescription { value, .. } => self.topology_description.clone_from(value),
+            Record::StreamsGroupLineage { value, .. } => self.lineage.clone_from(value),
             Record::StreamsGroupMemberMetadata { member, .. }
             | Record::StreamsGroupCurrentMemberAssignment { member, .. } => {
                 self.unlink(member);

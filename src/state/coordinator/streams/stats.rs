@@ -189,6 +189,15 @@ impl Health {
         })
     }
 
+    /// Whether a process has reported too high a lag for an active task.
+    pub fn is_restoring(&self, process_id: &ProcessId) -> bool {
+        self.reports.iter().filter(|report| report.process_id == *process_id).any(
+            |Report { assigned, progress, .. }| {
+                progress.restores.behind.iter().any(|(id, partition)| assigned.active.contains(id, partition))
+            },
+        )
+    }
+
     /// The number of offsets from which `restores` is computed.
     pub(crate) fn offset_count(&self) -> usize {
         self.reports.iter().map(|report| report.progress.task_end_offsets.len()).sum()

@@ -9,7 +9,6 @@
 //! therefore need not have a new epoch, and everything that is keyed by that epoch is reset here.
 //!
 //! A change must provably keep its state ([`topology::hazards`]), unless the group's override names exactly that change.
-//! A group without offsets gets the same check for its first topology, as a change from an empty one.
 //!
 //! A member is live unless it is a static member that has left temporarily. The members of a killed application are
 //! live until their sessions expire, so a join that finds live members gets a retriable error for one session timeout.
@@ -25,6 +24,7 @@ use streamkeeper_protocol::shortened;
 
 use super::configure::configure;
 use super::group::NO_TOPOLOGY_EPOCH;
+use super::lineage::is_overridden;
 use super::records::{StreamsGroupMetadataValue, StreamsGroupTopologyValue, Subtopology};
 use super::soft::topology_changes::{Outcome, TopologyChange};
 use super::status::Status;
@@ -40,7 +40,7 @@ pub(super) enum OfferedTopology {
     /// The request is no join, or has the group's topology. In a group that rejects changes, an older epoch is not new
     /// either: its member is assigned tasks of the group's topology and gets the `STALE_TOPOLOGY` status.
     NothingNew,
-    /// The group has no topology yet.
+    /// The group has no topology yet, or an imported one with the same topics.
     First(StreamsGroupTopologyValue),
     /// It would replace the group's topology.
     Changed(StreamsGroupTopologyValue),
@@ -59,9 +59,11 @@ impl OfferedTopology {
             Err(error) => return Self::Malformed(error),
         };
         let is_fixed = || TopologyUpdates::of(&env.config, &env.image, &request.group_id) == TopologyUpdates::Reject;
+        let is_imported = group.lineage.as_ref().is_some_and(|lineage| lineage.is_topology_imported);
         match &group.topology {
             None => Self::First(converted),
-            Some(stored) if topology::is_same(&converted, stored) => Self::NothingNew,
+            Some(_) if group.has_topology(&converted) => Self::NothingNew,
+            Some(stored) if is_imported && topology::has_same_topics(&converted, stored) => Self::First(converted),
             Some(stored) if converted.epoch < stored.epoch && is_fixed() => Self::NothingNew,
             Some(_) => Self::Changed(converted),
         }
@@ -88,14 +90,8 @@ pub(super) fn prepare(
     offered: &OfferedTopology,
     offsets: &TopicOffsets,
 ) -> Result<Option<TopologyUpdate>, GroupError> {
-    let RequestContext { request, authorizer, .. } = context;
-    let offered = match offered {
-        OfferedTopology::Changed(offered) => offered,
-        OfferedTopology::First(offered) => return check_first(offered, env, group_id, offsets).map(|()| None),
-        OfferedTopology::NothingNew | OfferedTopology::Malformed(_) => return Ok(None),
-    };
+    let OfferedTopology::Changed(offered) = offered else { return Ok(None) };
     let Some(group) = coordinator.streams_group(group_id) else { return Ok(None) };
-    let Some(stored) = &group.topology else { return Ok(None) };
     let updates = TopologyUpdates::of(&env.config, &env.image, group_id);
     if updates == TopologyUpdates::WhenEmpty && offsets.group_lsn.is_some_and(|lsn| lsn != coordinator.lsn_of(group_id))
     {
@@ -110,80 +106,51 @@ pub(super) fn prepare(
     }
 
     // The joining member does not count, because it gives up its tasks by joining.
-    let joining_id = MemberId::from(&*request.member_id);
+    let joining_id = MemberId::from(&*context.request.member_id);
     let others = group.members.keys().filter(|member_id| **member_id != joining_id);
     let live: Vec<&MemberId> = others.filter(|member_id| group.epoch_of(member_id) != LEAVE_STATIC_EPOCH).collect();
-    let had_live_members = !live.is_empty();
+    let mut change = judge(env, context, group, offered, offsets, !live.is_empty());
+    if change.outcome == Outcome::Accepted {
+        change.outcome = check_members(group, soft, env, group_id, &joining_id, &live);
+    }
+    let change = Arc::new(change);
+    if change.outcome == Outcome::Accepted {
+        return Ok(Some(TopologyUpdate { next_group: next_group(group, offered.clone(), &change), change }));
+    }
 
-    // Each removal of a member bumps the epoch, so this is the epoch that the group will have when it is empty.
-    let final_epoch = i64::from(group.epoch()).saturating_add_unsigned(group.members.len() as u64);
-    let diff = TopologyDiff::new(stored, offered, &env.image, offsets, final_epoch);
-    let override_matches = override_matches(&diff, env, group_id);
-    // Live members may still catch up.
-    let is_final = |hazard: &&Hazard| !(had_live_members && matches!(hazard.kind, HazardKind::Unread { .. }));
-    let hazard = diff.hazards.first.iter().find(is_final).filter(|_| override_matches != Some(true));
-    let hazard = hazard.map(ToString::to_string);
+    soft.streams.entry(group_id.clone()).or_default().topology_changes.record(Arc::clone(&change));
+    check_outcome(&change).map(|()| None)
+}
 
-    // Check the topics first, so that the user learns of a problem before stopping the running application.
+/// Judges a change by its topics alone, so that the user learns of a problem before stopping the running application.
+pub(super) fn judge(
+    env: &Env,
+    context: &RequestContext<StreamsGroupHeartbeatRequest>,
+    group: &StreamsGroup,
+    offered: &StreamsGroupTopologyValue,
+    offsets: &TopicOffsets,
+    had_live_members: bool,
+) -> TopologyChange {
+    let RequestContext { request, authorizer, .. } = context;
+    let stored = group.topology.as_ref().expect("only a stored topology can change");
+    let lineage = group.lineage.clone().unwrap_or_default();
+    let diff = TopologyDiff::new((stored, &lineage), offered, &env.image, offsets, had_live_members);
+    let override_matches = is_overridden(env, &request.group_id, diff.override_code.as_deref());
     // A gateway reads the offsets outside the sequencer. It cannot know which topics its cluster would create.
     let is_local = offsets.group_lsn.is_none();
     let problem =
         find_problem(offered, &env.image, &|topic| creation_error(topic, env, authorizer).filter(|_| is_local));
-    let outcome = match updates {
+    let outcome = match TopologyUpdates::of(&env.config, &env.image, &request.group_id) {
         TopologyUpdates::Reject => Outcome::Disabled,
         TopologyUpdates::WhenEmpty if problem.is_some() => Outcome::Unusable,
-        TopologyUpdates::WhenEmpty if hazard.is_some() => Outcome::Unsafe,
-        TopologyUpdates::WhenEmpty => check_members(group, soft, env, group_id, &joining_id, &live),
+        TopologyUpdates::WhenEmpty if diff.override_code.is_some() && override_matches != Some(true) => Outcome::Unsafe,
+        TopologyUpdates::WhenEmpty => Outcome::Accepted,
     };
-    let change = Arc::new(TopologyChange { at: env.now, outcome, diff, problem, had_live_members, override_matches });
-    if outcome == Outcome::Accepted {
-        return Ok(Some(TopologyUpdate { next_group: next_group(group, offered.clone()), change }));
-    }
-
-    soft.streams.entry(group_id.clone()).or_default().topology_changes.record(Arc::clone(&change));
-    check_outcome(&change, hazard).map(|()| None)
+    TopologyChange { at: env.now, outcome, diff, problem, had_live_members, override_matches }
 }
 
-/// Rejects a first topology that would process its input again on top of the state of a deleted or expired group.
-///
-/// A group with offsets comes from the classic protocol, and continues where its state ends. Only changelogs count:
-/// an application that is killed before its first commit leaves records in its repartition topics.
-fn check_first(
-    offered: &StreamsGroupTopologyValue,
-    env: &Env,
-    group_id: &GroupId,
-    offsets: &TopicOffsets,
-) -> Result<(), GroupError> {
-    if !offsets.starts_over(offered.subtopologies.iter().flat_map(Subtopology::sources)) {
-        return Ok(());
-    }
-    let diff = TopologyDiff::new(&StreamsGroupTopologyValue::default(), offered, &env.image, offsets, 0);
-    let changelogs = || offered.subtopologies.iter().flat_map(|subtopology| &subtopology.state_changelog_topics);
-    let leftover =
-        diff.hazards.first.iter().find(|hazard| changelogs().any(|changelog| changelog.name == hazard.topic));
-    let (Some(Hazard { topic, .. }), Some(code)) = (leftover, &diff.override_code) else {
-        return Ok(());
-    };
-    if override_matches(&diff, env, group_id) == Some(true) {
-        return Ok(());
-    }
-    let text = format!(
-        "The group has no committed offsets, but its internal topic {topic} has records, so the input may be counted \
-         twice. To start over, run `streamkeeper groups reset-application` with the group and its --input-topics, and \
-         delete the application's directory in state.dir. To keep the state, set {}={code} on the group.",
-        TopologyUpdates::OVERRIDE_KEY
-    );
-    Err(GroupError::new(ErrorCode::StreamsInvalidTopology, text))
-}
-
-/// Whether the group's override is the code of this change. `None` if the group has no override.
-fn override_matches(diff: &TopologyDiff, env: &Env, group_id: &GroupId) -> Option<bool> {
-    let code = env.image.group_config(group_id, TopologyUpdates::OVERRIDE_KEY)?;
-    Some(diff.override_code.as_deref() == Some(code.trim()))
-}
-
-/// Returns the error for a join whose change must wait or is rejected. `hazard` describes the first hazard.
-fn check_outcome(change: &TopologyChange, hazard: Option<String>) -> Result<(), GroupError> {
+/// Returns the error for a join whose change must wait or is rejected.
+fn check_outcome(change: &TopologyChange) -> Result<(), GroupError> {
     match change.outcome {
         Outcome::Accepted | Outcome::Disabled => Ok(()),
         Outcome::Unusable => {
@@ -192,10 +159,12 @@ fn check_outcome(change: &TopologyChange, hazard: Option<String>) -> Result<(), 
             Err(GroupError::new(ErrorCode::StreamsInvalidTopology, text))
         }
         Outcome::Unsafe => {
+            // Live members may still catch up.
+            let is_final = |it: &&Hazard| !(change.had_live_members && matches!(it.kind, HazardKind::Unread { .. }));
             let text = format!(
                 "The changed topology may lose or mix data. {} Run `streamkeeper explain` on the group for all effects \
                  and a safe way to deploy. {}",
-                hazard.unwrap_or_default(),
+                change.diff.hazards.first.iter().find(is_final).map(ToString::to_string).unwrap_or_default(),
                 change.override_hint().unwrap_or_default()
             );
             Err(GroupError::new(ErrorCode::StreamsInvalidTopology, text))
@@ -280,7 +249,7 @@ fn is_overdue(soft: &Soft, env: &Env, group_id: &GroupId, member_id: &MemberId) 
     soft.timers.deadline(&session).is_none() || timers::missed_heartbeats(&soft.timers, &session, env.now).is_some()
 }
 
-fn next_group(group: &StreamsGroup, topology: StreamsGroupTopologyValue) -> StreamsGroup {
+fn next_group(group: &StreamsGroup, topology: StreamsGroupTopologyValue, change: &TopologyChange) -> StreamsGroup {
     let metadata = StreamsGroupMetadataValue {
         validated_topology_epoch: NO_TOPOLOGY_EPOCH,
         stored_description_topology_epoch: NO_TOPOLOGY_EPOCH,
@@ -288,7 +257,10 @@ fn next_group(group: &StreamsGroup, topology: StreamsGroupTopologyValue) -> Stre
         ..(*group.metadata).clone()
     };
     let target = TargetMetadata { assignment_epoch: metadata.epoch, assignment_timestamp: TimestampMs(0) };
-    let mut next = StreamsGroup { topology: Some(topology), ..StreamsGroup::default() };
+    let mut lineage = group.lineage.clone().unwrap_or_default();
+    lineage.change_count = lineage.change_count.wrapping_add(1);
+    lineage.previous_topology = Some(change.diff.replaced);
+    let mut next = StreamsGroup { topology: Some(topology), lineage: Some(lineage), ..StreamsGroup::default() };
     next.base.metadata = Some(metadata).into();
     next.base.target = Some(target).into();
     next

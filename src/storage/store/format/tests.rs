@@ -181,12 +181,12 @@ fn only_one_process_can_open_a_data_directory() {
 #[test]
 fn newer_format_is_rejected_unless_oldest_reader_allows_it() {
     let dir = tempfile::tempdir().unwrap();
-    write_format(dir.path(), 7, 6);
+    write_format(dir.path(), 8, 7);
     let error = open(dir.path()).unwrap_err();
-    assert!(matches!(error, StoreError::NewerFormat { format: 7, oldest_reader: 6, supported: 5, .. }), "{error}");
+    assert!(matches!(error, StoreError::NewerFormat { format: 8, oldest_reader: 7, supported: 6, .. }), "{error}");
     assert!(error.to_string().contains("Start Streamkeeper 9.1.0 or later"), "{error}");
     assert_eq!(names(dir.path()), ["FORMAT"], "nothing is changed");
-    write_format(dir.path(), 7, 5);
+    write_format(dir.path(), 8, 6);
     assert_eq!(open(dir.path()).unwrap().cluster_id().as_str(), "c");
 }
 

@@ -5,6 +5,7 @@
 mod application;
 mod generated;
 mod initial;
+mod lineage;
 mod repair;
 mod salvage;
 mod schemas;

@@ -75,7 +75,8 @@ pub(super) fn update_soft_state(
     }
     update_rebalance_timeout(&mut soft.timers, env, group, group_id, plan);
 
-    let effect = group.creations.request(group_id, &plan.configured.missing_internal, &context.authorizer, env.now);
+    let missing = if plan.lost_state.is_none() { &plan.configured.missing_internal[..] } else { &[] };
+    let effect = group.creations.request(group_id, missing, &context.authorizer, env.now);
     if plan.offsets.offsets.is_some() || plan.offsets.end_offsets.is_some() {
         account_task_offsets(soft, env, group_id, member_id);
     }
@@ -98,7 +99,8 @@ pub(super) fn renew_session(
     }
     // Kafka Streams logs a warning for each response with a status, so a lasting one does not come more often.
     let has_failed_topics = soft.streams.get(group_id).is_some_and(|group| group.creations.has_failures());
-    timing.heartbeat_interval.is_set |= has_failed_topics || plan.missing_tags(config).next().is_some();
+    timing.heartbeat_interval.is_set |=
+        has_failed_topics || plan.lost_state.is_some() || plan.missing_tags(config).next().is_some();
     let delay_ends = soft.timers.deadline(&TimerKey::StreamsInitialRebalance(group_id.clone()));
     let is_long_delay = delay_ends.is_some_and(|at| at > env.now.plus_ms(i64::from(FIRST_START_DELAY_MS)));
 

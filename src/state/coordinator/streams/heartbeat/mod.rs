@@ -23,12 +23,17 @@ use streamkeeper_base::types::{Authorizer, GroupId, MemberId};
 use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
+use streamkeeper_protocol::tags::is_trial;
 
 use self::lookup::ResolvedMember;
 use self::plan::HeartbeatPlan;
+use super::lineage::{Join, LostState};
+use super::records::StreamsGroupLineageValue;
 use super::soft::{SoftGroup, SoftMember, held_joins};
 use super::topology_update::{self, OfferedTopology};
-use super::{Logs, StreamsGroup, TopicOffsets, config, history, offload, timers, topology_description};
+use super::{
+    LocalLogs, Logs, StreamsGroup, TopicOffsets, config, history, offload, timers, topology_description, trial,
+};
 use crate::coordinator::members::explain::session_wait;
 use crate::coordinator::members::leave;
 use crate::coordinator::members::presence::Presence;
@@ -36,10 +41,10 @@ use crate::coordinator::{Coordinator, GroupError, GroupType, Soft, TimerKey, cap
 use crate::{Decision, Env, RequestContext, Timers};
 
 /// Where a heartbeat comes from.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub(super) enum Origin<'a> {
-    /// A member that sends an ordinary heartbeat, join or leave, with the offsets that its topology is judged by.
-    Member(&'a TopicOffsets),
+    /// A member that sends an ordinary heartbeat, join or leave, with the offsets and the logs that it is judged by.
+    Member(&'a TopicOffsets, Option<&'a dyn LocalLogs>),
     /// A member that uses the draft dialect, with the id that it sends instead of a topology.
     Draft(Option<&'a str>),
     /// The coordinator, which completes a member's held join.
@@ -88,10 +93,13 @@ pub(in crate::coordinator) fn decide(
     context: &RequestContext<StreamsGroupHeartbeatRequest>,
 ) -> Decision<Coordinator> {
     let offsets = logs.read(coordinator, soft, env, &context.request);
+    if is_trial(&context.request.unknown_tagged_fields) {
+        return trial::decide(coordinator, env, context, &offsets);
+    }
     if let Some(error) = report::request_forgotten_offsets(coordinator, soft, env, context) {
         return reject(coordinator, soft, env, context, error);
     }
-    match handle(coordinator, soft, env, context, Origin::Member(&offsets)) {
+    match handle(coordinator, soft, env, context, Origin::Member(&offsets, logs.local())) {
         Ok((response, mut decision)) => {
             decision.replies.push(context.reply(response));
             decision.required_lsn =
@@ -140,10 +148,10 @@ fn update_member(
     context: &RequestContext<StreamsGroupHeartbeatRequest>,
     origin: Origin<'_>,
 ) -> Result<(StreamsGroupHeartbeatResponse, Decision<Coordinator>), GroupError> {
-    let (topology_id, offsets) = match origin {
-        Origin::Member(offsets) => (None, offsets),
-        Origin::Draft(topology_id) => (topology_id, &TopicOffsets::default()),
-        Origin::HeldJoin => (None, &TopicOffsets::default()),
+    let (topology_id, offsets, logs) = match origin {
+        Origin::Member(offsets, logs) => (None, offsets, logs),
+        Origin::Draft(topology_id) => (topology_id, &TopicOffsets::default(), None),
+        Origin::HeldJoin => (None, &TopicOffsets::default(), None),
     };
     let request = &context.request;
     GroupType::Streams.check_enabled(&env.config)?;
@@ -180,6 +188,8 @@ fn update_member(
         group_id,
     };
     let mut plan = plan::build(&view, context, offered)?;
+    let join = (plan.is_join && !matches!(origin, Origin::HeldJoin)).then_some((request, offsets, logs));
+    let next_lineage = follow_lineage(coordinator, &view, stored, &mut plan, join)?;
     let target = assign::update_target(&view, &plan)?;
     plan.complete(target)?;
     let HeartbeatView { config, group_id, .. } = view;
@@ -187,6 +197,7 @@ fn update_member(
     if let Some(update) = &update {
         records.splice(..0, update.records(stored, &group_id));
     }
+    records.extend(next_lineage.map(|lineage| lineage.into_record(&group_id)));
     if plan.member.is_new {
         capacity::check_room(env, &group_id, &plan.member.member_id, group.members.len())?;
     }
@@ -212,6 +223,31 @@ fn update_member(
     }
     soft_group.settled = unchanged::settled(&plan, config, env);
     Ok((response, Decision { records, effects, ..Decision::empty() }))
+}
+
+/// Applies the rule at a join, or notes lost state in the plan of another heartbeat. Returns the lineage if it changes.
+fn follow_lineage(
+    coordinator: &Coordinator,
+    view: &HeartbeatView<'_, '_>,
+    stored: &StreamsGroup,
+    plan: &mut HeartbeatPlan<'_>,
+    join: Option<(&StreamsGroupHeartbeatRequest, &TopicOffsets, Option<&dyn LocalLogs>)>,
+) -> Result<Option<StreamsGroupLineageValue>, GroupError> {
+    let HeartbeatView { env, group, group_id, .. } = view;
+    if let Some(((request, offsets, logs), topology)) = join.zip(plan.topology()) {
+        let mut next = group.lineage.clone().unwrap_or_default();
+        Join { request, topology, is_first: stored.topology.is_none(), offsets, logs }.check(
+            coordinator,
+            env,
+            &mut next,
+        )?;
+        return Ok(
+            Some(next).filter(|next| next != stored.lineage.as_ref().unwrap_or(&StreamsGroupLineageValue::default()))
+        );
+    }
+    let Some(lineage) = &group.lineage else { return Ok(None) };
+    plan.lost_state = coordinator.groups.get(group_id).and_then(|group| LostState::of_group(group_id, group, env));
+    Ok(lineage.after_heartbeat(&plan.metadata().process_id, env.image.leader_epoch))
 }
 
 fn handle_leave(

@@ -30,7 +30,7 @@ use crate::coordinator::streams::status::Status;
 use crate::coordinator::streams::target::{Delay, Target};
 use crate::coordinator::streams::tasks::Tasks;
 use crate::coordinator::streams::topology_update::OfferedTopology;
-use crate::coordinator::streams::{StreamsGroup, holds, member, source_regex, wire};
+use crate::coordinator::streams::{LostState, StreamsGroup, holds, member, source_regex, wire};
 use crate::coordinator::{AssignmentTask, GroupError};
 
 /// The changes that a heartbeat makes. A `next_` field is `None` if that record is unchanged.
@@ -46,6 +46,8 @@ pub(super) struct HeartbeatPlan<'a> {
     pub(super) topology_epoch: i32,
     pub(super) configured: Arc<ConfiguredTopology>,
     pub(super) holds: Holds,
+    /// While state is lost, no internal topic is created.
+    pub(super) lost_state: Option<LostState>,
     pub(super) owned: Option<Tasks>,
     /// The member's `SoftMember::owned_fingerprint` after the heartbeat.
     pub(super) owned_fingerprint: Option<u64>,
@@ -105,7 +107,7 @@ impl HeartbeatPlan<'_> {
 
     /// Whether the member waits for internal topics, for a target assignment, or for tasks that others still own.
     pub(super) fn is_waiting(&self) -> bool {
-        self.problem() == Some(Status::MissingInternalTopics)
+        self.problem() == Some(Status::MissingInternalTopics) && self.lost_state.is_none()
             || self.target.delay.is_some()
             || MemberState::from_byte(self.current().state) == MemberState::UnreleasedTasks
     }
@@ -174,6 +176,7 @@ pub(super) fn build<'a>(
         next_topology,
         configured,
         holds,
+        lost_state: None,
         owned,
         owned_fingerprint,
         offsets,

@@ -24,11 +24,7 @@ pub(super) fn validate(
     limits: Limits,
 ) -> Result<(), GroupError> {
     if let Some(topology) = &request.topology {
-        topology::check_size(topology, limits)?;
-        check_topic_names(topology)?;
-        if topology::has_source_regex(topology) {
-            return invalid("Regular expressions for source topics are not supported yet.");
-        }
+        check_topology(topology, limits)?;
     }
     check_ids(request)?;
     if request.member_epoch == JOIN_EPOCH {
@@ -36,6 +32,15 @@ pub(super) fn validate(
     }
     check_epoch(request)?;
     check_tags(request)
+}
+
+pub(in crate::coordinator::streams) fn check_topology(topology: &Topology, limits: Limits) -> Result<(), GroupError> {
+    topology::check_size(topology, limits)?;
+    check_topic_names(topology)?;
+    if topology::has_source_regex(topology) {
+        return invalid("Regular expressions for source topics are not supported yet.");
+    }
+    Ok(())
 }
 
 /// Rejects Kafka's internal topics and invalid topic names.

@@ -113,7 +113,8 @@ fn statuses(plan: &HeartbeatPlan<'_>, soft: &SoftGroup) -> Vec<response::Status>
     }
     if let Some(problem) = &plan.configured.problem {
         let failures = soft.creations.failure_detail(&plan.configured.missing_internal);
-        statuses.push(status(problem.status, &format!("{}{failures}", problem.detail)));
+        let loss = plan.lost_state.as_ref().map(|lost| format!(". {}", lost.message())).unwrap_or_default();
+        statuses.push(status(problem.status, &format!("{}{failures}{loss}", problem.detail)));
     }
     if let Some(member_id) = &soft.shutdown_requested_by {
         let text = format!(

@@ -124,6 +124,13 @@ fn unchanged_member<'a>(
     if !is_reconciled || current.member_epoch != settled.epoch || request.member_epoch != settled.epoch {
         return None;
     }
+    if group
+        .lineage
+        .as_ref()
+        .is_some_and(|it| it.after_heartbeat(&metadata.process_id, env.image.leader_epoch).is_some())
+    {
+        return None;
+    }
 
     let is_fenced = request.instance_id.as_deref().is_some_and(|id| group.instances.get(id) != Some(member_id));
     if is_fenced || member::updated(metadata, context, group, None).is_some() {
@@ -171,7 +178,7 @@ fn assert_full_path_agrees(
     response: &StreamsGroupHeartbeatResponse,
 ) {
     let before = SoftSnapshot::of(soft, group_id, member_id);
-    let origin = Origin::Member(&TopicOffsets::default());
+    let origin = Origin::Member(&TopicOffsets::default(), None);
     let (expected, decision) = handle(coordinator, soft, env, context, origin).expect("the heartbeat is valid");
     assert_eq!(*response, expected, "the fast path gives the full path's response");
     assert!(decision.records.is_empty() && decision.effects.is_empty() && decision.replies.is_empty(), "{decision:?}");

@@ -26,7 +26,7 @@ pub struct TopologyChange {
 }
 
 impl TopologyChange {
-    /// Says how to get an unsafe change accepted. The code is withheld while live members can still invalidate it.
+    /// Says how to get an unsafe change accepted.
     pub fn override_hint(&self) -> Option<String> {
         const KEY: &str = TopologyUpdates::OVERRIDE_KEY;
         let code = self.diff.override_code.as_ref()?;
@@ -35,14 +35,7 @@ impl TopologyChange {
             Some(false) => " The group's override did not match: it is for another change, or is outdated.",
             None => "",
         };
-        Some(if self.had_live_members {
-            format!("An attempt on the empty group shows a code for {KEY}, if one is still needed.{mismatch}")
-        } else {
-            format!(
-                "Unless the group, its offsets or its topics have changed since this attempt, setting {KEY}={code} on \
-                 the group accepts the unsafe effects.{mismatch}"
-            )
-        })
+        Some(format!("Setting {KEY}={code} on the group accepts the unsafe effects.{mismatch}"))
     }
 
     fn reported_until(&self) -> TimestampMs {

@@ -158,6 +158,7 @@ pub(super) fn record(record: &Record) -> String {
             format!("145 of {} subtopologies", value.subtopologies.len())
         }
         Record::StreamsGroupTopologyDescription { .. } => "~145".to_owned(),
+        Record::StreamsGroupLineage { value, .. } => if value.is_some() { "147" } else { "~147" }.to_owned(),
         Record::GroupDeleted { group } => format!("deleted {group}"),
         other => panic!("not a streams group record: {other:?}"),
     }

@@ -132,6 +132,7 @@ fn static_members_that_left_temporarily_are_removed_in_the_same_step() {
               + 19(C) process pA instance i1
               + 17 e4 validated 0
               + 22(C) e3 prev 0 STABLE a{}
+              + 147
             wait 100
               initial delay ends
               + 21(C) a{0:[0]}

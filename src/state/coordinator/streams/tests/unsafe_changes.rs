@@ -174,21 +174,24 @@ fn unread_records_never_meet_or_leave_an_existing_store() {
 }
 
 #[test]
-fn override_matches_one_change_at_one_set_of_offsets() {
-    let mut script = running("0: source=in changelog=a", "0: source=in changelog=b");
-    let early = join(&mut script, "a 0 0 5");
-    assert!(early.contains(UNSAFE) && !early.contains("override="), "{early}");
-    script.command("L A");
-    let rejection = join(&mut script, "a 0 0 9");
+fn override_from_a_running_group_matches_one_change_once() {
+    let (old, new) = ("0: source=in changelog=a", "0: source=in changelog=b");
+    let mut script = running(old, new);
+    let rejection = join(&mut script, "a 0 0 5 in 0 5 9");
+    assert!(rejection.contains(UNSAFE), "{rejection}");
     let setting = rejection.split(' ').find(|word| word.contains("override=")).unwrap();
-    run(&mut script, &format!("config {setting}\nrestart"));
-
-    assert!(join(&mut script, "a 0 0 10").contains("override did not match"));
-    script.command("topology 0: source=in changelog=c");
-    assert!(join(&mut script, "a 0 0 9").contains("override did not match"));
-    script.command("topology 0: source=in changelog=b");
-    join(&mut script, "a 0 0 9");
+    run(&mut script, &format!("L A\nconfig {setting}\nrestart\ntopology 0: source=in changelog=c"));
+    assert!(join(&mut script, "a 0 0 9 in 0 9 9").contains("override did not match"));
+    script.command(&format!("topology {new}"));
+    join(&mut script, "a 0 0 9 in 0 9 9");
     assert!(is_accepted(&script));
+
+    // The new version has committed nothing, so going back is safe.
+    run(&mut script, &format!("L B\ntopology {old}"));
+    join(&mut script, "a 0 0 9 in 0 9 9");
+    assert!(!script.streams_group().is_empty());
+    run(&mut script, &format!("L B\ntopology {new}"));
+    assert!(join(&mut script, "a 0 0 12 in 0 12 12").contains("override did not match"));
 }
 
 #[test]
@@ -203,62 +206,23 @@ fn override_matches_its_change_in_any_order() {
 }
 
 #[test]
-fn override_outlives_static_members_but_not_another_run() {
-    for (between, is_valid) in [("wait 45000", true), ("J D pD\nL D", false)] {
-        let (old, new) = ("0: source=in changelog=a", "0: source=in changelog=b");
-        let mut script = running(old, old);
-        run(&mut script, &format!("J C pC instance=i\nL A\nL C -2 instance=i\ntopology {new}"));
-        let rejection = join(&mut script, "a 0 0 9");
-        let setting = rejection.split(' ').find(|word| word.contains("override=")).unwrap();
-        run(&mut script, &format!("config {setting}\ntopology {old}\n{between}\ntopology {new}"));
-        join(&mut script, "a 0 0 9");
-        assert_eq!(is_accepted(&script), is_valid, "{between}");
-    }
-}
-
-#[test]
-fn override_lapses_when_the_offsets_in_an_added_source_move() {
-    let mut script = running("0: source=in changelog=a", "0: source=in,t changelog=b");
-    script.command("L A");
+fn topics_of_both_topologies_are_inspected() {
+    let script = running("0: source=in changelog=a", "0: source=in,t changelog=b");
     let (_, request) = script.request("B", 0, &[]);
     let inspected = script.harness.coordinator.topics_to_inspect(&script.harness.env, &request);
     assert_eq!(inspected, Some(["a", "b", "in", "t"].map(Into::into).into()));
-    let rejection = join(&mut script, "a 0 0 9 t 0 5 9");
-    let setting = rejection.split(' ').find(|word| word.contains("override=")).unwrap();
-    script.command(&format!("config {setting}"));
-    assert!(join(&mut script, "a 0 0 9 t 0 0 9").contains("override did not match"));
-    join(&mut script, "a 0 0 9 t 0 5 12");
-    assert!(is_accepted(&script));
 }
 
 #[test]
-fn override_lapses_when_the_input_is_consumed_but_not_when_it_grows() {
-    let old = "0: source=in sink=r 1: repartition=r";
-    for (offsets, is_valid) in [("in 0 5 20 r 0 5 9", true), ("in 0 6 9 r 0 5 9", false), ("in 0 5 9 r 0 6 9", false)] {
-        let mut script = running(old, &format!("{old} changelog=a"));
+fn override_for_leftover_records_lapses_when_they_change() {
+    for (offsets, is_valid) in [("a 0 0 9 in 0 7 9", true), ("a 0 0 10 in 0 5 9", false)] {
+        let mut script = running("0: source=in", "0: source=in changelog=a");
         script.command("L A");
-        let rejection = join(&mut script, "a 0 0 9 in 0 5 9 r 0 5 9");
+        let rejection = join(&mut script, "a 0 0 9 in 0 5 9");
         let setting = rejection.split(' ').find(|word| word.contains("override=")).unwrap();
         run(&mut script, &format!("config {setting}"));
-        join(&mut script, &format!("a 0 0 9 {offsets}"));
+        join(&mut script, offsets);
         assert_eq!(is_accepted(&script), is_valid, "{offsets}");
-    }
-}
-
-#[test]
-fn override_follows_each_committed_offset_and_not_the_log_start() {
-    for (before, after, is_valid) in [
-        ("t 0 none 9", "t 0 0 9", false),
-        ("t 0 none 9", "t 5 none 9", true),
-        ("t 0 2 9 t 0 5 9", "t 0 5 9 t 0 2 9", false),
-    ] {
-        let mut script = running("0: source=in changelog=a", "0: source=in,t changelog=b");
-        script.command("L A");
-        let rejection = join(&mut script, &format!("a 0 0 9 {before}"));
-        let setting = rejection.split(' ').find(|word| word.contains("override=")).unwrap();
-        script.command(&format!("config {setting}"));
-        join(&mut script, &format!("a 0 0 9 {after}"));
-        assert_eq!(is_accepted(&script), is_valid, "from {before} to {after}");
     }
 }
 

@@ -4,18 +4,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::hash::{BuildHasher, BuildHasherDefault};
 
-use crc32c::Crc32cHasher;
 use streamkeeper_base::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
 use streamkeeper_base::types::{CollectMap, MetadataImage, TopicName};
 
-use super::hazards::{self, Hazard};
+use super::hazards::{self, Hazard, HazardKind};
 use super::indexed::{Indexed, TopicRole};
 use super::topic_offsets::TopicOffsets;
-use super::{copartitioned_topics, unordered};
+use super::{checksum, copartitioned_topics};
 use crate::coordinator::streams::configure::{ConfiguredSubtopologies, from_source_topics};
-use crate::coordinator::streams::records::{StreamsGroupTopologyValue, TopicInfo};
+use crate::coordinator::streams::lineage::override_code;
+use crate::coordinator::streams::records::{
+    PreviousTopology, StreamsGroupLineageValue, StreamsGroupTopologyValue, TopicInfo,
+};
 
 /// The maximum number of entries in each list of a [`TopologyDiff`]. Further entries are only counted.
 const ENTRIES_MAX: usize = 200;
@@ -25,8 +26,10 @@ const ENTRIES_MAX: usize = 200;
 pub struct TopologyDiff {
     pub differences: Bounded<Difference>,
     pub hazards: Bounded<Hazard>,
-    /// Identifies the two topologies, the application's last run and the data at stake. `None` without hazards.
+    /// Identifies the two topologies, the number of earlier changes and the data at stake. `None` without hazards.
     pub(crate) override_code: Option<String>,
+    /// What the group remembers if it accepts the change.
+    pub(crate) replaced: PreviousTopology,
 }
 
 /// The first entries of a list.
@@ -134,13 +137,13 @@ const fn role_name(role: TopicRole) -> &'static str {
 }
 
 impl TopologyDiff {
-    /// `run` is a number that changes when the group gains a member.
+    /// While the group `is_running`, its repartition topics may yet be read, so their lag is not part of the code.
     pub(crate) fn new(
-        stored: &StreamsGroupTopologyValue,
+        (stored, lineage): (&StreamsGroupTopologyValue, &StreamsGroupLineageValue),
         offered: &StreamsGroupTopologyValue,
         image: &MetadataImage,
         offsets: &TopicOffsets,
-        run: i64,
+        is_running: bool,
     ) -> Self {
         let before = Indexed::new(stored, image);
         let after = Indexed::new(offered, image);
@@ -150,31 +153,48 @@ impl TopologyDiff {
         }
         differences.extend(subtopology_differences(&before, &after));
         differences.extend(topic_differences(&before, &after));
-        differences.extend(setting_differences(&before, &after));
+        if lineage.is_topology_imported {
+            differences.retain(|difference| !matches!(difference, Difference::Copartitioning { .. }));
+        } else {
+            differences.extend(setting_differences(&before, &after));
+        }
         if differences.is_empty() {
             differences.push(Difference::Other);
         }
-        let hazards = hazards::find(&before, &after, image, offsets);
+        let mut hazards = hazards::find(&before, &after, image, offsets);
 
-        // Producers may keep writing to a source topic, so its end is not part of the code.
-        let sources = after.topics(TopicRole::Source);
-        let mut at_stake = Vec::new();
-        for Hazard { topic, .. } in &hazards {
-            let sums = offsets.of(topic);
-            at_stake.push((
-                image.topic(topic).map(|topic| topic.id),
-                if sources.contains_key(topic) { sums.position } else { sums.end },
-            ));
+        let roles = [TopicRole::Source, TopicRole::RepartitionSource];
+        let inputs =
+            [&before, &after].into_iter().flat_map(|it| roles.map(|role| it.topics(role).into_keys())).flatten();
+        let commits = inputs.map(|topic| (topic, offsets.of(topic).commits_crc)).filter(|(_, crc)| *crc != 0);
+        let offsets_checksum = checksum(commits.collect::<BTreeSet<_>>());
+        // An imported topology has the same checksum as its original.
+        let [old, new] = [(stored, &before), (offered, &after)].map(|(topology, indexed)| {
+            let configs = indexed.internal_topics.values().map(|topic| BTreeSet::from_iter(&topic.topic_configs));
+            checksum((topology.epoch, &indexed.users, configs.collect::<Vec<_>>()))
+        });
+        if let Some(previous) = lineage.previous_topology.filter(|previous| previous.checksum == new) {
+            let only_removes = after.internal_topics.keys().all(|topic| before.internal_topics.contains_key(topic));
+            let is_harmless = |hazard: &Hazard| only_removes && !after.internal_topics.contains_key(&hazard.topic);
+            hazards.retain(|hazard| previous.offsets_checksum != offsets_checksum && !is_harmless(hazard));
         }
-        // A static member can return and process records without changing `run`.
-        let inputs = [before.topics(TopicRole::Source), before.topics(TopicRole::RepartitionSource), sources];
-        let commits: Vec<u32> = inputs.iter().flatten().map(|(topic, _)| offsets.of(topic).commits_crc).collect();
-        let checksum = || {
-            let topologies = [stored, offered].map(|topology| (topology.epoch, unordered(topology, false)));
-            BuildHasherDefault::<Crc32cHasher>::default().hash_one((topologies, run, &at_stake, &commits))
-        };
-        let override_code = (!at_stake.is_empty()).then(|| format!("{:08x}", checksum()));
-        Self { differences: Bounded::new(differences), hazards: Bounded::new(hazards), override_code }
+
+        // The code must outlast the running version, so it has only the offsets that this version does not move.
+        let at_stake = hazards.iter().filter_map(|Hazard { topic, kind }| {
+            let end = match kind {
+                HazardKind::Unread { .. } if is_running => return None,
+                HazardKind::Unread { .. } | HazardKind::Leftover => offsets.of(topic).end,
+                _ => 0,
+            };
+            Some((topic, image.topic(topic).map(|topic| topic.id), end))
+        });
+        let at_stake: Vec<_> = at_stake.collect();
+        Self {
+            override_code: (!at_stake.is_empty()).then(|| override_code((old, new, lineage.change_count, &at_stake))),
+            replaced: PreviousTopology { checksum: old, offsets_checksum },
+            differences: Bounded::new(differences),
+            hazards: Bounded::new(hazards),
+        }
     }
 
     /// An upper bound on the memory of the diff. An entry has at most one topic name and three excerpts.
@@ -210,6 +230,12 @@ impl<T> Bounded<T> {
         entries.truncate(ENTRIES_MAX);
         entries.shrink_to_fit();
         Self { first: entries, omitted_count }
+    }
+
+    /// One sentence for each entry, and one for those that are omitted.
+    pub fn sentences(&self, sentence: impl Fn(&T) -> String) -> Vec<String> {
+        let omitted = (self.omitted_count > 0).then(|| format!("… and {} more.", self.omitted_count));
+        self.first.iter().map(sentence).chain(omitted).collect()
     }
 }
 

@@ -8,7 +8,7 @@ use crate::coordinator::streams::configure::{ConfiguredSubtopologies, from_sourc
 use crate::coordinator::streams::records::{StreamsGroupTopologyValue, Subtopology, TopicInfo};
 
 /// How a subtopology uses a topic.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum TopicRole {
     Source,
     RepartitionSink,
@@ -17,7 +17,7 @@ pub enum TopicRole {
 }
 
 /// A topology, indexed for the comparison.
-pub(super) struct Indexed<'a> {
+pub(crate) struct Indexed<'a> {
     pub(super) subtopologies: BTreeMap<&'a str, &'a Subtopology>,
     /// The subtopologies that use each topic in each role.
     pub(super) users: BTreeMap<(TopicRole, &'a TopicName), BTreeSet<&'a str>>,
@@ -27,7 +27,7 @@ pub(super) struct Indexed<'a> {
 }
 
 impl<'a> Indexed<'a> {
-    pub(super) fn new(topology: &'a StreamsGroupTopologyValue, image: &MetadataImage) -> Self {
+    pub(crate) fn new(topology: &'a StreamsGroupTopologyValue, image: &MetadataImage) -> Self {
         let mut indexed = Self {
             subtopologies: BTreeMap::new(),
             users: BTreeMap::new(),
@@ -54,7 +54,7 @@ impl<'a> Indexed<'a> {
     }
 
     /// Returns the subtopologies that use `topic` in `role`.
-    pub(super) fn users_of(&self, role: TopicRole, topic: &'a TopicName) -> impl Iterator<Item = &'a str> {
+    pub(crate) fn users_of(&self, role: TopicRole, topic: &'a TopicName) -> impl Iterator<Item = &'a str> {
         self.users.get(&(role, topic)).into_iter().flatten().copied()
     }
 
@@ -63,7 +63,7 @@ impl<'a> Indexed<'a> {
     }
 
     /// Returns the subtopologies that read one of `topics`, directly or through repartition topics.
-    pub(super) fn downstream(&self, topics: impl Iterator<Item = &'a TopicName>) -> BTreeSet<&'a str> {
+    pub(crate) fn downstream(&self, topics: impl Iterator<Item = &'a TopicName>) -> BTreeSet<&'a str> {
         let mut pending: Vec<&TopicName> = topics.collect();
         let mut seen: BTreeSet<&TopicName> = pending.iter().copied().collect();
         let mut reached = BTreeSet::new();
@@ -84,7 +84,7 @@ impl<'a> Indexed<'a> {
     }
 
     /// Returns the topics that have `role`, each with the first subtopology that uses it.
-    pub(super) fn topics(&self, role: TopicRole) -> BTreeMap<&'a TopicName, &'a str> {
+    pub(crate) fn topics(&self, role: TopicRole) -> BTreeMap<&'a TopicName, &'a str> {
         let with_role = self.users.iter().filter(|(key, _)| key.0 == role);
         with_role.filter_map(|(key, users)| Some((key.1, *users.first()?))).collect_map()
     }

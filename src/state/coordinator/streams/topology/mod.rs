@@ -5,16 +5,18 @@
 
 pub(super) mod diff;
 pub(super) mod hazards;
-mod indexed;
+pub(super) mod indexed;
 pub(super) mod topic_offsets;
 
 use std::collections::BTreeSet;
-use std::hash::Hash;
+use std::hash::{BuildHasher, BuildHasherDefault, Hash};
 
-use streamkeeper_base::types::{ErrorCode, TopicName};
+use crc32c::Crc32cHasher;
+use streamkeeper_base::types::{ErrorCode, MetadataImage, TopicName};
 use streamkeeper_protocol::StrBytes;
 use streamkeeper_protocol::messages::streams_group_heartbeat_request as wire;
 
+use self::indexed::Indexed;
 use super::records::{CopartitionGroup, StreamsGroupTopologyValue, Subtopology, TopicInfo};
 use crate::Limits;
 use crate::coordinator::error::GroupError;
@@ -110,6 +112,16 @@ pub(crate) fn is_same_in_draft_form(requested: &StreamsGroupTopologyValue, store
     unordered(requested, true) == unordered(stored, true)
 }
 
+/// Whether two topologies have the same topics in the same places.
+pub(crate) fn has_same_topics(requested: &StreamsGroupTopologyValue, stored: &StreamsGroupTopologyValue) -> bool {
+    let no_topics = MetadataImage::default();
+    Indexed::new(requested, &no_topics).users == Indexed::new(stored, &no_topics).users
+}
+
+pub(crate) fn checksum(value: impl Hash) -> u32 {
+    u32::try_from(BuildHasherDefault::<Crc32cHasher>::default().hash_one(value)).expect("a CRC-32 has 32 bits")
+}
+
 /// Whether the subtopology uses only fields that the draft dialect has.
 fn is_draft_form(subtopology: &Subtopology) -> bool {
     subtopology.copartition_groups.is_empty() && subtopology.internal_topics().all(|info| info.replication_factor == 0)
@@ -117,7 +129,7 @@ fn is_draft_form(subtopology: &Subtopology) -> bool {
 
 /// Returns what the client has sent, with a set for each list. Instances of one application can order the lists
 /// differently.
-fn unordered(topology: &StreamsGroupTopologyValue, only_draft_fields: bool) -> BTreeSet<impl Ord + Hash> {
+fn unordered(topology: &StreamsGroupTopologyValue, only_draft_fields: bool) -> BTreeSet<impl Ord> {
     let subtopologies = topology.subtopologies.iter().map(move |subtopology| {
         let names = [&subtopology.source_topics, &subtopology.repartition_sink_topics].map(BTreeSet::from_iter);
         let internal = [&subtopology.repartition_source_topics, &subtopology.state_changelog_topics].map(|infos| {

@@ -29,7 +29,7 @@ pub(super) struct OffsetSums {
     /// Where the group continues to read. This is the start if it has committed no offset.
     pub(super) position: i64,
     pub(super) end: i64,
-    /// A checksum of the committed offsets, in the order of the partitions. Unlike `position`, retention does not change it.
+    /// A checksum of the committed offsets, or 0 without any. Unlike `position`, retention does not change it.
     pub(super) commits_crc: u32,
 }
 
@@ -41,7 +41,9 @@ impl TopicOffsets {
         sums.start = sums.start.saturating_add(log.start);
         sums.position = sums.position.saturating_add(position);
         sums.end = sums.end.saturating_add(log.end);
-        sums.commits_crc = crc32c::crc32c_append(sums.commits_crc, &committed.unwrap_or(-1).to_be_bytes());
+        if let Some(committed) = committed {
+            sums.commits_crc = crc32c::crc32c_append(sums.commits_crc, &committed.to_be_bytes());
+        }
     }
 
     /// All sums are 0 for a topic that does not exist.
