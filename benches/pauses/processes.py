@@ -30,9 +30,9 @@ def launch(stack: ExitStack, command: Sequence[str | Path], log: Path) -> subpro
 
 
 def start_streamkeeper(
-    stack: ExitStack, directory: Path, binary: str, arguments: Sequence[str]
+    stack: ExitStack, directory: Path, binary: str, arguments: Sequence[str], http: str = "127.0.0.1:0"
 ) -> subprocess.Popen[str]:
-    command = [binary, "serve", f"--data-dir={directory}/data", "--http=127.0.0.1:0", *arguments]
+    command = [binary, "serve", f"--data-dir={directory}/data", f"--http={http}", *arguments]
     broker = launch(stack, command, directory / "broker.log")
     assert broker.stdout
     if not broker.stdout.readline():
