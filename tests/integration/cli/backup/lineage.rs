@@ -401,7 +401,11 @@ async fn imported_group_keeps_its_topology() {
     shop.process(0).await;
     shop.move_to("at import $NEW");
     assert_eq!(shop.start(1, &["sums"]).await.err().unwrap(), "Topology updates are not supported yet.");
-    shop.start(0, &["counts"]).await.unwrap();
+    shop.start(0, &["counts"]).await.unwrap().leave().await;
+
+    shop.run(RESET);
+    shop.move_to("at import $NEW");
+    shop.start(1, &["counts"]).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
