@@ -1,8 +1,8 @@
-//! Keeps a command from separating the offsets of a stopped Kafka Streams application from its state.
+//! Keeps a command from separating the offsets of a Kafka Streams application from its state.
 
 use std::collections::BTreeSet;
 
-use streamkeeper_client::admin::{AdminError, GroupDetails, TopicPartition};
+use streamkeeper_client::admin::{AdminError, GroupDetails, GroupState, TopicPartition};
 
 use super::ToolError;
 use super::command::Session;
@@ -23,12 +23,14 @@ impl Session {
         let Some(changelog) = self.kept_changelog(group, deleted).await? else { return Ok(()) };
         let group_id = &group.group.group_id;
         let current = self.admin.group_offsets(group_id, false).await?;
-        if offsets.all(|(partition, offset)| current.get(partition).map(|it| it.offset) == offset) {
+        // The members of a running group move on, so its current offsets would rewind it too.
+        let is_stopped = group.group.state == GroupState::Empty;
+        if offsets.all(|(partition, offset)| is_stopped && current.get(partition).map(|it| it.offset) == offset) {
             return Ok(());
         }
         Err(ToolError::failed(format!(
             "group '{group_id}' keeps its state in {changelog}, which would count replayed records twice and miss skipped \
-             ones; use `groups reset-application`, or pass --force"
+             ones; stop it and use `groups reset-application`, or pass --force"
         )))
     }
 

@@ -21,6 +21,7 @@ use super::group_options::{
     ALL_GROUPS, ALL_INPUT_TOPICS, DELETE_ALL_INTERNAL_TOPICS, DELETE_INTERNAL_TOPIC, DRY_RUN, EXECUTE, EXPORT,
     FROM_FILE, INPUT_TOPIC,
 };
+use super::holds::RunningReset;
 use super::output::Format;
 use super::reset_plan::{Notice, PartitionOffsets, ResetTarget, clamp_to_log, only_older_records, plan};
 use super::reset_scope::{CurrentOffsets, input_topics};
@@ -106,7 +107,7 @@ pub(super) async fn run(session: &mut Session, action: Action) -> Result<(), Too
         internal_topics::check(session, &groups)?;
         let mut running = Vec::new();
         for (group, (_, details)) in planned.iter().zip(&eligible) {
-            running.extend(session.running_reset(*details, group.offsets.keys())?);
+            running.extend(RunningReset::of(*details, group.offsets.keys())?);
             let deleted = internal_topics::requested(session, *details);
             session
                 .check_state_follows(*details, group.offsets.iter().map(|(it, to)| (it, Some(*to))), &deleted)

@@ -13,6 +13,7 @@ use super::common_options::{GROUP, TOPIC};
 use super::csv::{GroupOffsets, Rows, read_offsets, write_offsets};
 use super::group_lookup::{check_inactive, not_found};
 use super::group_options::{DRY_RUN, FILE, FROM, TO};
+use super::holds::RunningReset;
 use super::internal_topics::is_named_internal;
 use super::output::Format;
 use super::reset::{print, read_file};
@@ -161,7 +162,7 @@ pub(super) async fn import(session: &mut Session) -> Result<(), ToolError> {
         check_offsets(&log_offsets, &offsets, |partition| format!("{file}, line {}", line(partition)))?;
         let is_share_group = session.tool == GroupTool::Share;
         let is_dry_run = session.options.has(DRY_RUN);
-        let reset = if is_dry_run { None } else { session.running_reset(details.as_ref(), offsets.keys())? };
+        let reset = if is_dry_run { None } else { RunningReset::of(details.as_ref(), offsets.keys())? };
         if !is_dry_run {
             session
                 .check_state_follows(details.as_ref(), offsets.iter().map(|(it, to)| (it, Some(to.offset))), &[])

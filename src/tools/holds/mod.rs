@@ -16,7 +16,6 @@ use streamkeeper_protocol::consumer::is_standard_assignor;
 
 use super::ToolError;
 use super::command::Session;
-use super::group_options::FORCE;
 use super::output::eprint_now;
 use super::scope::TopicArgument;
 use super::stop_signals::until_signal;
@@ -105,13 +104,12 @@ pub(super) struct RunningReset {
     selection: Selection,
 }
 
-impl Session {
+impl RunningReset {
     /// Checks that these offsets of a group can be changed while it runs. Returns `None` if it has no members.
-    pub(super) fn running_reset<'a>(
-        &self,
+    pub(super) fn of<'a>(
         group: Option<&GroupDetails>,
         partitions: impl ExactSizeIterator<Item = &'a TopicPartition>,
-    ) -> Result<Option<RunningReset>, ToolError> {
+    ) -> Result<Option<Self>, ToolError> {
         let count = partitions.len();
         let Some(group) = group.filter(|group| group.group.state != GroupState::Empty && count > 0) else {
             return Ok(None);
@@ -123,22 +121,18 @@ impl Session {
             selection.add(topic, &BTreeSet::from_iter((count <= LISTED_PARTITIONS_MAX).then_some(*partition)));
         }
 
-        if let Some(topology) = &group.topology {
-            if let Some(topic) = topology.internal_topics().iter().find(|topic| selection.0.contains_key(*topic)) {
-                return Err(ToolError::failed(format!(
-                    "{topic} is an internal topic of the running group '{group_id}'; change only its input topics"
-                )));
-            }
-            if topology.subtopologies.iter().any(|it| !it.changelog_topics.is_empty()) && !self.options.has(FORCE) {
-                return Err(ToolError::failed(format!(
-                    "group '{group_id}' keeps its state, which would count replayed records twice and miss skipped ones; \
-                     pass --force, or stop it and use `groups reset-application`"
-                )));
-            }
+        if let Some(topology) = &group.topology
+            && let Some(topic) = topology.internal_topics().iter().find(|topic| selection.0.contains_key(*topic))
+        {
+            return Err(ToolError::failed(format!(
+                "{topic} is an internal topic of the running group '{group_id}'; change only its input topics"
+            )));
         }
-        Ok(Some(RunningReset { group_id, selection }))
+        Ok(Some(Self { group_id, selection }))
     }
+}
 
+impl Session {
     /// Runs `change` while the partitions of `resets` are paused. The broker stores an offset only then.
     pub(super) async fn while_paused(
         &mut self,

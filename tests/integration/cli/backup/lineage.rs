@@ -306,6 +306,7 @@ async fn topics_and_offsets_of_an_application_are_protected() {
     let refused = Some(ErrorCode::PolicyViolation);
     assert_eq!(admin.delete_topics(&[CHANGELOG]).await.unwrap()[CHANGELOG].as_ref().unwrap_err().code(), refused);
     shop.assert_refused("at topics delete orders", "application shop reads topic orders");
+    shop.assert_refused("at groups reset-offsets shop --to-current --execute", "pass --force");
     member.leave().await;
 
     let grown = admin.create_partitions(&[("orders", 2)].into()).await.unwrap();
@@ -369,7 +370,7 @@ async fn trial_gives_the_code_of_a_change_after_a_rollback() {
 
     old_version.leave().await;
     shop.process(0).await;
-    let code = error.split([' ', '`']).find(|word| word.starts_with("streams.topology.override=")).unwrap();
+    let code = error.split(' ').find(|word| word.starts_with("streams.topology.override=")).unwrap();
     shop.run(&format!("at configs set group shop {code}"));
     shop.start(0, &["counts", "sums"]).await.unwrap();
 }
