@@ -11,6 +11,7 @@
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "not a public API")]
 
 pub mod apis;
+pub mod config_ids;
 pub mod consumer;
 pub mod coordinator_key;
 mod error_messages;

@@ -4,6 +4,7 @@
 use streamkeeper_base::types::ErrorCode;
 use streamkeeper_node::work::Work;
 use streamkeeper_node::{Input, Slot};
+use streamkeeper_protocol::config_ids::DELETE;
 use streamkeeper_protocol::errors::{error_response, set_error_message};
 use streamkeeper_protocol::messages::{
     AlterConfigsRequest, AlterConfigsResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
@@ -16,9 +17,6 @@ use crate::offload;
 
 /// A config's name and its new value, or `None` to delete it.
 type Change<'a> = (&'a str, Option<&'a str>);
-
-/// The operation id of a deletion.
-const DELETE: i8 = 1;
 
 pub(crate) fn incremental(
     context: &Context,

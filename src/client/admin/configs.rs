@@ -2,24 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use streamkeeper_protocol::message;
+use streamkeeper_protocol::config_ids::{DELETE, SET, resource::TOPIC};
 use streamkeeper_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use streamkeeper_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use streamkeeper_protocol::messages::{
     DescribeConfigsRequest, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
 };
+use streamkeeper_protocol::{Exchange, message};
 
 use super::error::{Subject, check};
 use super::topics::TopicResult;
 use super::{Admin, AdminError, ByTopic};
 
-/// The wire value of the `TOPIC` resource type.
-const TOPIC: i8 = 2;
 /// The wire value of the `DEFAULT_CONFIG` config source.
 const DEFAULT_CONFIG: i8 = 5;
-/// The wire values of the `IncrementalAlterConfigs` operations.
-const SET: i8 = 0;
-const DELETE: i8 = 1;
 
 /// A config and its effective value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,7 +75,7 @@ impl Admin {
                 resource_name: name.into(),
                 configs: configs.iter().map(|(key, value)| alterable_config(key, *value)).collect(),
             });
-            let tags = protection.fields(version >= 1);
+            let tags = protection.fields(IncrementalAlterConfigsRequest::has_tags(version));
             message!(IncrementalAlterConfigsRequest { resources: vec![resource], unknown_tagged_fields: tags })
         };
         let read = |response: &IncrementalAlterConfigsResponse| {

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use streamkeeper_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
+use streamkeeper_protocol::{Exchange, message};
 
 use super::error::{Subject, check};
 use super::leaders::Until;
@@ -23,7 +23,7 @@ impl Admin {
         let protection = self.protection;
         let build = |offsets: &_, version| {
             let mut request = request(offsets, timeout_ms);
-            request.unknown_tagged_fields = protection.fields(version >= 2);
+            request.unknown_tagged_fields = protection.fields(DeleteRecordsRequest::has_tags(version));
             Ok(request)
         };
         self.send_to_leaders(offsets.clone(), i16::MAX, Until::All, build, read).await

@@ -4,6 +4,7 @@
 
 use streamkeeper_base::types::ErrorCode;
 use streamkeeper_base::types::holds::{HOLDS_CONFIG, Holds, Selection};
+use streamkeeper_protocol::config_ids::{APPEND, SUBTRACT};
 use streamkeeper_protocol::consumer::{COOPERATIVE_ASSIGNOR, subscription};
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::incremental_alter_configs_request::AlterableConfig;
@@ -11,8 +12,6 @@ use streamkeeper_protocol::messages::{DescribeGroupsRequest, OffsetFetchRequest}
 
 use super::{Admin, AdminError, ConfigResourceType, CoordinatorRoute, GroupDetails, Partitions, TopicPartition, all};
 
-const APPEND: i8 = 2;
-const SUBTRACT: i8 = 3;
 /// The last version of `OffsetFetch` that has one group.
 const SINGLE_GROUP_VERSION: i16 = 7;
 

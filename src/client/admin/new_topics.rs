@@ -12,7 +12,7 @@ use streamkeeper_protocol::messages::{
     CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse, MetadataRequest,
     MetadataResponse,
 };
-use streamkeeper_protocol::{message, topic_id};
+use streamkeeper_protocol::{Exchange, message, topic_id};
 
 use super::error::{Subject, check};
 use super::topics::TopicResult;
@@ -133,7 +133,7 @@ impl Admin {
                 topics: topics,
                 timeout_ms: timeout_ms,
                 validate_only: validate_only,
-                unknown_tagged_fields: protection.fields(version >= 2)
+                unknown_tagged_fields: protection.fields(CreatePartitionsRequest::has_tags(version))
             })
         };
         let read = |response: &CreatePartitionsResponse| {

@@ -7,7 +7,7 @@ use streamkeeper_protocol::messages::delete_topics_request::DeleteTopicState;
 use streamkeeper_protocol::messages::metadata_request::MetadataRequestTopic;
 use streamkeeper_protocol::messages::metadata_response::MetadataResponseTopic;
 use streamkeeper_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, MetadataRequest};
-use streamkeeper_protocol::{message, topic_id, wire_uuid};
+use streamkeeper_protocol::{Exchange, message, topic_id, wire_uuid};
 
 use super::connect::Retries;
 use super::erased::AdminRequest;
@@ -145,7 +145,7 @@ impl Admin {
         let protection = self.protection;
         let build = |version, timeout_ms| {
             let mut request = message!(DeleteTopicsRequest { timeout_ms: timeout_ms });
-            request.unknown_tagged_fields = protection.fields(version >= 4);
+            request.unknown_tagged_fields = protection.fields(DeleteTopicsRequest::has_tags(version));
             if version < DELETE_BY_NAME_OR_ID_FROM {
                 request.topic_names = names.iter().map(|name| (*name).into()).collect();
             } else {

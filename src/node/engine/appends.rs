@@ -1,6 +1,6 @@
 //! Runs the state machine of the partitions, also for the appends that other state machines cause.
 
-use streamkeeper_base::types::{ErrorCode, Offset, TopicPartition};
+use streamkeeper_base::types::{Offset, TopicPartition};
 use streamkeeper_cluster::partitions::{self, PartitionStates};
 use streamkeeper_log::AbortedTxn;
 use streamkeeper_protocol::tags::Protection;
@@ -22,21 +22,18 @@ pub(super) fn trim(
 ) {
     let input = partitions::Input::AdvanceLogStartOffset { to, partition, offset };
     let Some(decision) = decide(&mut engine.extension.partitions, &mut engine.env, input, caller, step) else { return };
-    let mut losses = Vec::new();
-    if let Some(topic) = engine.env.image.topic_by_id(partition.topic_id) {
-        if request.is_some_and(|protection| engine.guard_topics(|guard| guard.refuses_trimming(topic, protection))) {
-            let reply = partitions::Reply::Rejected { error: ErrorCode::PolicyViolation, log_start_offset: Offset(-1) };
+    let loss = match engine.guard_topics(|guard| guard.trim(partition, request)) {
+        Ok(loss) => loss.filter(|_| !decision.records.is_empty()),
+        Err(error) => {
+            let reply = partitions::Reply::Rejected { error, log_start_offset: Offset(-1) };
             return apply_partitions(engine, Decision::reply(to, reply, engine.last_lsn), Vec::new(), step);
         }
-        if !decision.records.is_empty() {
-            losses = engine.guard_topics(|guard| guard.losses_by_trimming(topic, request.is_none()));
-        }
-    }
+    };
     let reason = if request.is_some() { "DeleteRecords request" } else { "retention" };
     let (image, states) = (&engine.env.image, &engine.extension.partitions.hard);
     events::log_deleted_records(&mut step.events, image, states, &decision.records, reason);
     let mut items = Vec::new();
-    engine.add_group_records(&losses, &mut items);
+    engine.add_losses(loss.as_slice(), &mut items);
     apply_partitions(engine, decision, items, step);
 }
 

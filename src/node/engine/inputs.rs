@@ -16,7 +16,7 @@ pub enum ClusterInput {
     Access(access::Input),
     /// Schemas and subjects.
     Registry(registry::Input),
-    /// Partition state: appends, log start offsets and producer state.
+    /// Partition state: appends and producer state. Only tests move a log start offset here, past the guard of `Trim`.
     Partitions(partitions::Input),
     /// Advances a log start offset. `request` is `None` for retention.
     Trim { to: ReplyTo, partition: TopicPartition, offset: Offset, request: Option<Protection> },

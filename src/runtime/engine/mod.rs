@@ -448,7 +448,7 @@ impl<X: Extension> Engine<X> {
             _ => None,
         });
         let losses = self.guard_topics(|guard| guard.losses(deleted));
-        self.add_group_records(&losses, &mut items);
+        self.add_losses(&losses, &mut items);
 
         // Drop this reference so that the metadata image can be updated in place instead of copied.
         self.env.image = Arc::default();
@@ -479,6 +479,12 @@ impl<X: Extension> Engine<X> {
     pub fn guard_topics<T>(&self, ask: impl FnOnce(&TopicGuard<'_>) -> T) -> T {
         let MachineState { hard, soft } = &self.coordinator;
         ask(&TopicGuard { coordinator: hard, soft, env: &self.env, logs: &LogsOf(&self.extension) })
+    }
+
+    /// Adds the records by which the [`TopicGuard`] notes lost state, and warns of it.
+    pub fn add_losses(&mut self, losses: &[coordinator::Record], items: &mut Vec<Item>) {
+        losses.iter().for_each(events::groups::log_loss);
+        self.add_group_records(losses, items);
     }
 
     /// Replays group records that no input of the coordinator has caused, and adds them to `items`.

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use streamkeeper_base::types::MemberId;
+use streamkeeper_base::types::{MemberId, TopicName};
 use streamkeeper_protocol::shortened;
 use streamkeeper_state::coordinator::changes::MemberClient;
+use streamkeeper_state::coordinator::members::findings::NameSample;
 use streamkeeper_state::coordinator::members::history::{Cause, HistoryEntry};
 use streamkeeper_state::coordinator::streams::explain::TopologyChange;
 use streamkeeper_state::coordinator::streams::tasks::TaskSet;
@@ -89,6 +90,13 @@ pub(crate) fn log_topology_change(events: &mut Events, group_id: &str, change: &
     let omitted = diff.differences.omitted_count + diff.hazards.omitted_count;
     if omitted > 0 {
         warn!(group_id, omitted, "topology change has more differences and effects than are logged");
+    }
+}
+
+pub(crate) fn log_loss(record: &Record) {
+    if let Record::StreamsGroupLineage { group, value: Some(lineage) } = record {
+        let topics = lineage.emptied_topics.iter().map(TopicName::as_str).collect::<NameSample>().listed();
+        warn!(group_id = truncated(group), topics, "state deleted; the application needs a reset or a restore");
     }
 }
 

@@ -1,30 +1,16 @@
-//! What creating, altering and describing configs have in common: resource types, operations, limits and list values.
+//! What creating, altering and describing configs have in common: limits and list values.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use streamkeeper_base::config::list_elements;
 use streamkeeper_base::types::ErrorCode;
+pub(super) use streamkeeper_protocol::config_ids::{APPEND, DELETE, SET, SUBTRACT, resource};
 use streamkeeper_protocol::messages::incremental_alter_configs_request::AlterableConfig;
 
 use super::{MetadataError, STRING_BYTES_MAX};
 
 /// The configs of one resource.
 pub(super) type Configs = BTreeMap<String, String>;
-
-/// Resource type ids from Kafka's `ConfigResource.Type`.
-pub mod resource {
-    pub const TOPIC: i8 = 2;
-    pub const BROKER: i8 = 4;
-    pub const BROKER_LOGGER: i8 = 8;
-    pub const CLIENT_METRICS: i8 = 16;
-    pub const GROUP: i8 = 32;
-}
-
-/// Operation ids from Kafka's `AlterConfigOp.OpType`.
-pub(super) const SET: i8 = 0;
-pub(super) const DELETE: i8 = 1;
-pub(super) const APPEND: i8 = 2;
-pub const SUBTRACT: i8 = 3;
 
 pub(super) fn unknown_resource_type(resource_type: i8) -> MetadataError {
     MetadataError::invalid_request(format!("Unknown resource type {resource_type}"))

@@ -27,12 +27,12 @@ mod replay;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub use configs::{SUBTRACT, resource as config_resource};
 pub use create::check_assigned_brokers;
 pub use describe::{describe_configs, list_config_resources, source as config_source};
 pub use error::MetadataError;
 pub use names::CLUSTER_METADATA;
 pub use records::{ClusterValue, ConfigValue, Record, TopicValue};
+pub use streamkeeper_protocol::config_ids::{SUBTRACT, resource as config_resource};
 
 use streamkeeper_base::types::{ClusterId, GroupId, Lsn, MetadataImage, TopicId, TopicName};
 use streamkeeper_protocol::messages::{

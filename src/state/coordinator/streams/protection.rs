@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use streamkeeper_base::types::{ErrorCode, GroupId, MetadataImage, TopicImage, TopicName, TopicPartition};
+use streamkeeper_protocol::config_ids::{DELETE, SUBTRACT, resource::TOPIC};
 use streamkeeper_protocol::member_epoch::LEAVE_STATIC_EPOCH;
 use streamkeeper_protocol::messages::{
     AlterConfigsRequest, CreatePartitionsRequest, DeleteTopicsRequest, IncrementalAlterConfigsRequest,
@@ -24,11 +25,6 @@ use crate::coordinator::{Coordinator, Group, Record, Soft};
 use crate::{CheckedResponse, Env, ReplyTo, RequestContext};
 
 const CLEANUP_POLICY: &str = "cleanup.policy";
-/// The operations of `IncrementalAlterConfigs` that reset a config, and that remove from a list.
-const RESET: i8 = 1;
-const SUBTRACT: i8 = 3;
-/// The resource type of a topic's configs.
-const TOPIC: i8 = 2;
 
 /// A streams group with its topology.
 #[derive(Clone, Copy)]
@@ -47,6 +43,13 @@ impl<'a> Application<'a> {
 
     fn changelog(self, name: &TopicName) -> Option<&'a TopicInfo> {
         self.topology.own_changelogs().find(|topic| topic.name == *name)
+    }
+
+    fn note_loss(self, lineage: &mut StreamsGroupLineageValue, name: &TopicName) {
+        lineage.emptied_topics.insert(name.clone());
+        if self.changelog(name).is_some() {
+            lineage.forget_processes();
+        }
     }
 
     fn is_running(self, soft: &Soft) -> bool {
@@ -110,7 +113,7 @@ impl<'a> TopicGuard<'a> {
         refuse(context, Protection::of(&context.request.unknown_tagged_fields), |_| {
             context.request.resources.iter().filter(|it| it.resource_type == TOPIC).find_map(|resource| {
                 let change = resource.configs.iter().find(|it| &*it.name == CLEANUP_POLICY)?;
-                let value = change.value.as_deref().filter(|_| change.config_operation != RESET);
+                let value = change.value.as_deref().filter(|_| change.config_operation != DELETE);
                 self.expiry(&resource.resource_name, value).filter(|_| change.config_operation != SUBTRACT)
             })
         })
@@ -203,37 +206,39 @@ impl<'a> TopicGuard<'a> {
         })
     }
 
-    /// Whether a `DeleteRecords` request may not change this topic.
-    pub fn refuses_trimming(&self, topic: &TopicImage, protection: Protection) -> bool {
-        let owner = self.coordinator.owner_of(&topic.name).filter(|owner| owner.changelog(&topic.name).is_some());
-        owner.filter(|owner| owner.needs_records(self.env, self.logs, topic)).is_some_and(|owner| match protection {
-            Protection::Default => owner.is_running(self.soft),
-            Protection::Strict => true,
-            Protection::Forced => false,
-        })
-    }
-
     /// The records that note the loss if these topics are deleted.
     pub fn losses<'t>(&self, deleted: impl Iterator<Item = &'t TopicImage>) -> Vec<Record> {
         let mut changed: BTreeMap<&GroupId, StreamsGroupLineageValue> = BTreeMap::new();
         for topic in deleted {
             let owner = self.coordinator.owner_of(&topic.name);
             if let Some(owner) = owner.filter(|owner| owner.needs_records(self.env, self.logs, topic)) {
-                let lineage =
-                    changed.entry(owner.id).or_insert_with(|| owner.streams.lineage.clone().unwrap_or_default());
-                lineage.emptied_topics.insert(topic.name.clone());
-                if owner.changelog(&topic.name).is_some() {
-                    lineage.forget_processes();
-                }
+                let stored = || owner.streams.lineage.clone().unwrap_or_default();
+                owner.note_loss(changed.entry(owner.id).or_insert_with(stored), &topic.name);
             }
         }
         changed.into_iter().map(|(id, lineage)| lineage.into_record(id)).collect()
     }
 
-    /// The same if the oldest records of a topic are deleted. Retention loses nothing if the store asks for it.
-    pub fn losses_by_trimming(&self, topic: &TopicImage, is_retention: bool) -> Vec<Record> {
-        let changelog = self.coordinator.owner_of(&topic.name).and_then(|owner| owner.changelog(&topic.name));
-        self.losses(changelog.filter(|it| !is_retention || is_compact_only(it)).map(|_| topic).into_iter())
+    /// The same if a partition loses its oldest records, to a `DeleteRecords` request or else to retention.
+    ///
+    /// # Errors
+    /// `POLICY_VIOLATION` if the request may not do that.
+    pub fn trim(&self, partition: TopicPartition, request: Option<Protection>) -> Result<Option<Record>, ErrorCode> {
+        let Some(name) = self.env.image.topic_name(partition.topic_id) else { return Ok(None) };
+        let found = self.coordinator.owner_of(name).and_then(|owner| Some((owner, owner.changelog(name)?)));
+        let has_records = || !self.logs.offsets(self.env, partition).0.is_empty();
+        let Some((owner, changelog)) = found.filter(|_| has_records()) else { return Ok(None) };
+        match request {
+            // The store asks for retention.
+            None if !is_compact_only(changelog) => Ok(None),
+            Some(Protection::Strict) => Err(ErrorCode::PolicyViolation),
+            Some(Protection::Default) if owner.is_running(self.soft) => Err(ErrorCode::PolicyViolation),
+            _ => {
+                let mut lineage = owner.streams.lineage.clone().unwrap_or_default();
+                owner.note_loss(&mut lineage, name);
+                Ok((owner.streams.lineage.as_ref() != Some(&lineage)).then(|| lineage.into_record(owner.id)))
+            }
+        }
     }
 }
 
