@@ -1,7 +1,6 @@
 //! `GET /groups/GROUP/ready`: whether an instance of a Kafka Streams application has taken over its share.
 
 use hyper::StatusCode;
-use streamkeeper_base::types::holds::MemberNames;
 use streamkeeper_base::types::printable::pluralize;
 use streamkeeper_http::responses::{self, HttpResult};
 use streamkeeper_state::coordinator::GroupDescription;
@@ -26,11 +25,7 @@ pub(crate) async fn of_instance(call: &Call<'_>) -> HttpResult {
 
 fn obstacle(group: &GroupDescription, name: &str) -> Option<String> {
     let Some(streams) = group.streams() else { return Some("this is not a streams group".to_owned()) };
-    let is_named = |StreamsMember { id, metadata, .. }: &&StreamsMember| {
-        let (instance_id, process_id) = (metadata.instance_id.as_deref(), Some(&*metadata.process_id));
-        let (client_id, host) = (&metadata.client_id, &metadata.client_host);
-        MemberNames { member_id: id, instance_id, process_id, client_id, host }.contains(name)
-    };
+    let is_named = |member: &&StreamsMember| member.metadata.names(&member.id).contains(name);
     let is_present = |member: &&StreamsMember| group.members.iter().any(|it| it.id == member.id && !it.has_left());
     let Some(member) = streams.members.iter().filter(is_named).find(is_present) else {
         return Some("the instance has not joined".to_owned());

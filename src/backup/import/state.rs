@@ -58,21 +58,17 @@ pub(super) fn build(catalog: &Catalog, config: &Config) -> Result<(NewState, Vec
     }
     for (id, group) in &catalog.groups {
         let offsets: Vec<_> = group.offsets.iter().collect();
-        let mut topology = group.topology.as_ref().filter(|it| !it.subtopologies.is_empty() && !offsets.is_empty());
-        // Offsets that are set after the topology count as a reset, for which a missing changelog is no loss.
-        let is_reset = offsets.iter().all(|(partition, committed)| {
-            committed.metadata.is_empty()
-                && catalog.logs.get(partition).is_some_and(|log| committed.offset == log.start)
-        });
-        if let Some(topology) = topology.take_if(|_| is_reset) {
-            state.import_topology(&id.as_str().into(), stored_topology(topology));
-        }
         for of_topic in offsets.chunk_by(|(previous, _), (next, _)| previous.topic == next.topic) {
             let store = if group.kind == Some(GroupType::Share) { set_start_offsets } else { commit };
             store(&mut state, catalog, id, of_topic).map_err(cannot_copy("group", id))?;
         }
-        if let Some(topology) = topology {
-            state.import_topology(&id.as_str().into(), stored_topology(topology));
+        if let Some(topology) = group.topology.as_ref().filter(|it| !it.subtopologies.is_empty() && !offsets.is_empty())
+        {
+            let is_reset = offsets.iter().all(|(partition, committed)| {
+                committed.metadata.is_empty()
+                    && catalog.logs.get(partition).is_some_and(|log| committed.offset == log.start)
+            });
+            state.import_topology(&id.as_str().into(), stored_topology(topology), is_reset);
         }
     }
     for (resource, entry) in &catalog.acls {

@@ -29,13 +29,11 @@ impl<'a> Commands<'a> {
     }
 
     pub(super) fn allow_topology_updates(&self) -> Option<String> {
-        let setting = format!("{}={}", TopologyUpdates::GROUP_KEY, TopologyUpdates::WhenEmpty.name());
-        command_line(&["configs", "set", "-b", self.bootstrap], &["group", self.group, &setting])
+        self.set_config(TopologyUpdates::GROUP_KEY, TopologyUpdates::WhenEmpty.name())
     }
 
-    pub(super) fn set_override(&self, code: &str) -> Option<String> {
-        let setting = format!("{}={code}", TopologyUpdates::OVERRIDE_KEY);
-        command_line(&["configs", "set", "-b", self.bootstrap], &["group", self.group, &setting])
+    pub(super) fn set_config(&self, key: &str, value: &str) -> Option<String> {
+        command_line(&["configs", "set", "-b", self.bootstrap], &["group", self.group, &format!("{key}={value}")])
     }
 
     /// The backup is a placeholder.

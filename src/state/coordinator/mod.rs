@@ -76,6 +76,7 @@ use streamkeeper_protocol::messages::{
     StreamsGroupHeartbeatRequest, StreamsGroupInitializeRequest, StreamsGroupTopologyDescriptionUpdateRequest,
     SyncGroupRequest, TxnOffsetCommitRequest,
 };
+use streamkeeper_protocol::tags::is_trial;
 
 use crate::{CheckedResponse, Decision, Env, Evictable, ReplyTo, RequestContext, StateMachine, Timers};
 
@@ -645,6 +646,11 @@ impl Coordinator {
             Input::ShareGroupHeartbeat(context) => share::heartbeat::decide(self, soft, env, &context),
             Input::AlterShareGroupOffsets(context) => share::offsets::alter(self, soft, env, &context),
             Input::DeleteShareGroupOffsets(context) => share::offsets::delete(self, soft, env, &context),
+            Input::StreamsGroupHeartbeat(context) | Input::StreamsGroupJoin(context)
+                if is_trial(&context.request.unknown_tagged_fields) =>
+            {
+                streams::trial::decide(self, soft, env, logs, &context)
+            }
             Input::StreamsGroupHeartbeat(context) => streams::heartbeat::decide(self, soft, env, logs, &context),
             Input::StreamsGroupJoin(context) => streams::held_joins::join(self, soft, env, logs, &context),
             Input::StreamsGroupTopologyDescriptionUpdate(context) => {

@@ -64,9 +64,10 @@ impl NewState {
         }
     }
 
-    pub fn import_topology(&mut self, group_id: &GroupId, topology: StreamsGroupTopologyValue) {
+    pub fn import_topology(&mut self, group_id: &GroupId, topology: StreamsGroupTopologyValue, is_reset: bool) {
         let (mut items, mut step) = Default::default();
-        self.engine.add_group_records(&Coordinator::import_topology(&self.engine.env, group_id, topology), &mut items);
+        let records = Coordinator::import_topology(&self.engine.env, group_id, topology, is_reset);
+        self.engine.add_group_records(&records, &mut items);
         self.engine.finish(items, Lsn(0), Vec::new(), Reply::Done, &mut step);
         step.entry.iter().chain(&step.excess).for_each(|entry| self.changes.track::<Cluster>(entry));
     }

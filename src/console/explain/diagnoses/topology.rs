@@ -51,7 +51,7 @@ pub(super) fn diagnosis(change: &TopologyChange, application: &Application<'_>, 
 pub(super) fn partition_mismatch(topics: &Bounded<Difference>, application: &Application<'_>) -> Diagnosis {
     let summary = "The group gets no tasks, because its internal topics do not match its source topics. Follow the \
                    steps only if a source topic's partition count has changed. Otherwise an internal topic was \
-                   altered or created with the wrong count: keep each state.dir, and see \"Lost state\" in \
+                   altered or created with the wrong count: keep each state.dir, and see \"Limits\" in \
                    docs/streams-state.md. Do not add partitions to a changelog: the state would stay in the old \
                    partitions while keys move to others.";
     let keep_state = "To keep the state, deploy a topology change that repartitions the input to the old count with \
@@ -84,7 +84,7 @@ pub(super) fn lost_state(lost: &LostState, application: &Application<'_>) -> Dia
         Step::new("Or rebuild the state from the input that is still retained.", commands.reset_application(&inputs)),
         Step::new(
             "Or accept the loss, and go on from the current offsets.",
-            commands.set_override(&lost.override_code),
+            commands.set_config(TopologyUpdates::OVERRIDE_KEY, &lost.override_code),
         ),
     ];
     let start = Step::new("Then delete the application's directory in each state.dir, and start it.", None);

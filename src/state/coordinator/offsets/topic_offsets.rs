@@ -69,7 +69,7 @@ impl CommittedOffset {
         }
     }
 
-    /// Whether an operator has set the offset in a running group.
+    /// Whether an operator has set the offset, in a running group or in a streams group. A restore does not count.
     pub(in crate::coordinator) fn is_reset(&self) -> bool {
         matches!(&self.extra, Extra::Expiring(it) if it.expire_timestamp == OffsetCommitValue::RESET_MARK)
     }

@@ -15,7 +15,6 @@ use super::records::{
 };
 use super::state::StreamsGroupState;
 use super::tasks::{ActiveTasks, AssignedTasks, SubtopologyId, TaskSet, Tasks};
-use super::topology;
 use crate::coordinator::members::epochs::FIRST_EPOCH;
 use crate::coordinator::members::{BaseGroup, Claims};
 
@@ -146,11 +145,6 @@ impl StreamsGroup {
     pub(in crate::coordinator) fn has_state(&self, image: &MetadataImage) -> bool {
         let subtopologies = self.topology.iter().flat_map(|topology| &topology.subtopologies);
         subtopologies.flat_map(|it| &it.state_changelog_topics).any(|topic| image.topic(&topic.name).is_some())
-    }
-
-    /// Whether `offered` is the group's topology.
-    pub(super) fn has_topology(&self, offered: &StreamsGroupTopologyValue) -> bool {
-        self.topology.as_ref().is_some_and(|stored| topology::is_same(offered, stored))
     }
 
     /// Whether all of the group's records have been deleted, so that the group no longer exists.

@@ -9,7 +9,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use streamkeeper_base::types::holds::{Holds, MemberNames};
+use streamkeeper_base::types::holds::Holds;
 use streamkeeper_base::types::{MemberId, ProcessId};
 
 use super::StreamsGroup;
@@ -50,11 +50,7 @@ pub(super) fn mark(
     if holds.is_empty() {
         return;
     }
-    let named = candidates.iter().filter(|(member_id, Candidate { metadata, .. })| {
-        let (instance_id, process_id) = (metadata.instance_id.as_deref(), Some(&*metadata.process_id));
-        let (client_id, host) = (&metadata.client_id, &metadata.client_host);
-        holds.drains(MemberNames { member_id, instance_id, process_id, client_id, host })
-    });
+    let named = candidates.iter().filter(|(member_id, candidate)| holds.drains(candidate.metadata.names(member_id)));
     let drained: BTreeSet<_> = named.map(|(_, candidate)| &candidate.metadata.process_id).collect();
     for candidate in candidates.values_mut() {
         candidate.is_drained = drained.contains(&candidate.metadata.process_id);

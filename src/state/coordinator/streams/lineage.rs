@@ -63,7 +63,7 @@ impl LostState {
         let offsets: Vec<i64> = sources.keys().flat_map(|name| committed(name)).map(|it| it.offset).collect();
         let override_code = override_code((&lost, offsets));
         (!lost.is_empty()).then(|| Self {
-            is_accepted: is_overridden(env, id, Some(&override_code)) == Some(true),
+            is_accepted: is_overridden(env, id, &override_code),
             override_code,
             topics: lost.into_iter().map(TopicName::as_str).collect(),
         })
@@ -91,10 +91,10 @@ pub(super) fn override_code(subject: impl Hash) -> String {
     format!("{:08x}", topology::checksum(subject))
 }
 
-/// Whether the group's override has this code. `None` if the group has no override.
-pub(super) fn is_overridden(env: &Env, group_id: &str, code: Option<&str>) -> Option<bool> {
-    let codes = env.image.group_config(group_id, TopologyUpdates::OVERRIDE_KEY)?;
-    Some(codes.split(',').any(|it| Some(it.trim()) == code))
+/// Whether the group's override has this code.
+pub(super) fn is_overridden(env: &Env, group_id: &str, code: &str) -> bool {
+    let codes = env.image.group_config(group_id, TopologyUpdates::OVERRIDE_KEY);
+    codes.is_some_and(|codes| codes.split(',').any(|it| it.trim() == code))
 }
 
 /// A join, with the topology that the group has if it is accepted.
@@ -165,7 +165,7 @@ impl Join<'_> {
         let changelogs: BTreeSet<&TopicName> = self.topology.own_changelogs().map(|it| &it.name).collect();
         let leftover = diff.hazards.first.iter().find(|hazard| changelogs.contains(&hazard.topic));
         let Some((hazard, code)) = leftover.zip(diff.override_code.as_deref()) else { return Ok(()) };
-        if is_overridden(env, &self.request.group_id, Some(code)) == Some(true) {
+        if is_overridden(env, &self.request.group_id, code) {
             return Ok(());
         }
         Err(invalid(format!(
@@ -239,10 +239,16 @@ impl Coordinator {
         Some(StreamsGroupLineageValue { emptied_topics: BTreeSet::new(), ..lineage }.into_record(group_id))
     }
 
-    /// The records that give a group with imported offsets its topology. A changelog that was not copied is lost.
-    pub fn import_topology(env: &Env, group_id: &GroupId, mut topology: StreamsGroupTopologyValue) -> Vec<Record> {
+    /// The records that give a group with imported offsets its topology. A changelog that was not copied is lost,
+    /// unless the application was reset.
+    pub fn import_topology(
+        env: &Env,
+        group_id: &GroupId,
+        mut topology: StreamsGroupTopologyValue,
+        is_reset: bool,
+    ) -> Vec<Record> {
         topology.subtopologies.sort_by(|left, right| left.subtopology_id.cmp(&right.subtopology_id));
-        let missing = topology.own_changelogs().filter(|topic| env.image.topic(&topic.name).is_none());
+        let missing = topology.own_changelogs().filter(|topic| !is_reset && env.image.topic(&topic.name).is_none());
         let emptied_topics = missing.map(|topic| topic.name.clone()).collect();
         let metadata = StreamsGroupMetadataValue::default();
         let emptied_at = TimestampMs(env.wall().0.saturating_neg());

@@ -45,7 +45,7 @@ pub(super) mod timers;
 mod topology;
 pub(super) mod topology_description;
 mod topology_update;
-mod trial;
+pub(super) mod trial;
 mod wire;
 
 #[cfg(any(test, feature = "test-support"))]

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use streamkeeper_base::types::holds::MemberNames;
 use streamkeeper_base::types::{InstanceId, ProcessId, TimestampMs, TopicName};
 
 use super::tasks::{ActiveTasks, AssignedTasks, SubtopologyId, TaskSet, Tasks};
@@ -54,6 +55,13 @@ pub struct StreamsGroupMemberMetadataValue {
     pub user_endpoint: Option<Endpoint>,
     /// The tags for rack-aware standby assignment.
     pub client_tags: BTreeMap<String, String>,
+}
+
+impl StreamsGroupMemberMetadataValue {
+    pub fn names<'a>(&'a self, member_id: &'a str) -> MemberNames<'a> {
+        let (instance_id, process_id) = (self.instance_id.as_deref(), Some(&*self.process_id));
+        MemberNames { member_id, instance_id, process_id, client_id: &self.client_id, host: &self.client_host }
+    }
 }
 
 /// An endpoint for interactive queries.

@@ -62,7 +62,7 @@ impl OfferedTopology {
         let is_imported = group.lineage.as_ref().is_some_and(|lineage| lineage.is_topology_imported);
         match &group.topology {
             None => Self::First(converted),
-            Some(_) if group.has_topology(&converted) => Self::NothingNew,
+            Some(stored) if topology::is_same(&converted, stored) => Self::NothingNew,
             Some(stored) if is_imported && topology::has_same_topics(&converted, stored) => Self::First(converted),
             Some(stored) if converted.epoch < stored.epoch && is_fixed() => Self::NothingNew,
             Some(_) => Self::Changed(converted),
@@ -135,7 +135,7 @@ pub(super) fn judge(
     let stored = group.topology.as_ref().expect("only a stored topology can change");
     let lineage = group.lineage.clone().unwrap_or_default();
     let diff = TopologyDiff::new((stored, &lineage), offered, &env.image, offsets, had_live_members);
-    let override_matches = is_overridden(env, &request.group_id, diff.override_code.as_deref());
+    let is_overridden = diff.override_code.as_ref().is_some_and(|code| is_overridden(env, &request.group_id, code));
     // A gateway reads the offsets outside the sequencer. It cannot know which topics its cluster would create.
     let is_local = offsets.group_lsn.is_none();
     let problem =
@@ -143,10 +143,10 @@ pub(super) fn judge(
     let outcome = match TopologyUpdates::of(&env.config, &env.image, &request.group_id) {
         TopologyUpdates::Reject => Outcome::Disabled,
         TopologyUpdates::WhenEmpty if problem.is_some() => Outcome::Unusable,
-        TopologyUpdates::WhenEmpty if diff.override_code.is_some() && override_matches != Some(true) => Outcome::Unsafe,
+        TopologyUpdates::WhenEmpty if diff.override_code.is_some() && !is_overridden => Outcome::Unsafe,
         TopologyUpdates::WhenEmpty => Outcome::Accepted,
     };
-    TopologyChange { at: env.now, outcome, diff, problem, had_live_members, override_matches }
+    TopologyChange { at: env.now, outcome, diff, problem, had_live_members, is_overridden }
 }
 
 /// Returns the error for a join whose change must wait or is rejected.

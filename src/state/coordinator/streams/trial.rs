@@ -4,7 +4,6 @@
 //! The response has the error that the join would get. Each of its statuses is a line of the report.
 
 use streamkeeper_base::config::TopologyUpdates;
-use streamkeeper_base::types::printable::shell_quoted;
 use streamkeeper_base::types::{ErrorCode, GroupId};
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::streams_group_heartbeat_response::Status;
@@ -17,18 +16,20 @@ use super::topology::diff::Difference;
 use super::topology::hazards::HazardKind;
 use super::topology::indexed::TopicRole;
 use super::topology_update::{self, OfferedTopology};
-use super::{StreamsGroup, TopicOffsets, topology};
-use crate::coordinator::{Coordinator, GroupError};
+use super::{Logs, StreamsGroup, TopicOffsets, topology};
+use crate::coordinator::{Coordinator, GroupError, Soft};
 use crate::{Decision, Env, RequestContext};
 
-pub(super) fn decide(
+pub(in crate::coordinator) fn decide(
     coordinator: &Coordinator,
+    soft: &mut Soft,
     env: &Env,
+    logs: Logs<'_>,
     context: &RequestContext<StreamsGroupHeartbeatRequest>,
-    offsets: &TopicOffsets,
 ) -> Decision<Coordinator> {
+    let offsets = logs.read(coordinator, soft, env, &context.request);
     let mut lines = Vec::new();
-    let error = judge(coordinator, env, context, offsets, &mut lines).err();
+    let error = judge(coordinator, env, context, &offsets, &mut lines).err();
     let lines = lines.into_iter().map(|line| message!(Status { status_detail: line.into() }));
     let response = message!(StreamsGroupHeartbeatResponse {
         error_code: error.as_ref().map_or(0, |error| error.code.code()),
@@ -63,7 +64,7 @@ fn judge(
                 HazardKind::Unread { .. } if is_running => format!("Let the old version catch up first: {hazard}"),
                 _ => format!("Unsafe: {hazard}"),
             }));
-            check_settings(&change, &group_id)?;
+            check_settings(&change)?;
             let is_store_removed =
                 |it: &Difference| matches!(it, Difference::TopicRemoved { role: TopicRole::Changelog, .. });
             if change.diff.differences.first.iter().any(is_store_removed) {
@@ -79,18 +80,13 @@ fn judge(
 }
 
 /// Fails with all that keeps the group from accepting a change.
-fn check_settings(change: &TopologyChange, group_id: &str) -> Result<(), GroupError> {
-    let command = |key, value| format!("`streamkeeper configs set group {} {key}={value}`", shell_quoted(group_id));
+fn check_settings(change: &TopologyChange) -> Result<(), GroupError> {
     let mut reasons: Vec<_> =
         change.problem.iter().map(|it| format!("It cannot run on the existing topics. {it}")).collect();
     if change.outcome == Outcome::Disabled {
-        let command = command(TopologyUpdates::GROUP_KEY, TopologyUpdates::WhenEmpty.name());
-        reasons.push(format!("To let the group take a changed topology, run {command}."));
+        let (key, value) = (TopologyUpdates::GROUP_KEY, TopologyUpdates::WhenEmpty.name());
+        reasons.push(format!("Setting {key}={value} on the group lets it take a changed topology."));
     }
-    if let Some(code) = change.diff.override_code.as_deref().filter(|_| change.override_matches != Some(true)) {
-        let command = command(TopologyUpdates::OVERRIDE_KEY, code);
-        reasons
-            .push(format!("docs/topology-changes.md has the safe ways. To accept the unsafe effects, run {command}."));
-    }
+    reasons.extend(change.override_hint().map(|hint| format!("docs/topology-changes.md has the safe ways. {hint}")));
     if reasons.is_empty() { Ok(()) } else { Err(GroupError::new(ErrorCode::StreamsInvalidTopology, reasons.join(" "))) }
 }

@@ -23,7 +23,6 @@ use streamkeeper_base::types::{Authorizer, GroupId, MemberId};
 use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
 use streamkeeper_protocol::message;
 use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
-use streamkeeper_protocol::tags::is_trial;
 
 use self::lookup::ResolvedMember;
 use self::plan::HeartbeatPlan;
@@ -31,9 +30,7 @@ use super::lineage::{Join, LostState};
 use super::records::StreamsGroupLineageValue;
 use super::soft::{SoftGroup, SoftMember, held_joins};
 use super::topology_update::{self, OfferedTopology};
-use super::{
-    LocalLogs, Logs, StreamsGroup, TopicOffsets, config, history, offload, timers, topology_description, trial,
-};
+use super::{LocalLogs, Logs, StreamsGroup, TopicOffsets, config, history, offload, timers, topology_description};
 use crate::coordinator::members::explain::session_wait;
 use crate::coordinator::members::leave;
 use crate::coordinator::members::presence::Presence;
@@ -93,9 +90,6 @@ pub(in crate::coordinator) fn decide(
     context: &RequestContext<StreamsGroupHeartbeatRequest>,
 ) -> Decision<Coordinator> {
     let offsets = logs.read(coordinator, soft, env, &context.request);
-    if is_trial(&context.request.unknown_tagged_fields) {
-        return trial::decide(coordinator, env, context, &offsets);
-    }
     if let Some(error) = report::request_forgotten_offsets(coordinator, soft, env, context) {
         return reject(coordinator, soft, env, context, error);
     }

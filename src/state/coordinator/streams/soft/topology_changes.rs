@@ -21,21 +21,16 @@ pub struct TopologyChange {
     /// Why the offered topology cannot run on the existing topics.
     pub problem: Option<String>,
     pub had_live_members: bool,
-    /// Whether the group's override matched the change. `None` if the group had no override.
-    pub(crate) override_matches: Option<bool>,
+    /// Whether the group's override matched the change.
+    pub(crate) is_overridden: bool,
 }
 
 impl TopologyChange {
     /// Says how to get an unsafe change accepted.
     pub fn override_hint(&self) -> Option<String> {
         const KEY: &str = TopologyUpdates::OVERRIDE_KEY;
-        let code = self.diff.override_code.as_ref()?;
-        let mismatch = match self.override_matches {
-            Some(true) => return None,
-            Some(false) => " The group's override did not match: it is for another change, or is outdated.",
-            None => "",
-        };
-        Some(format!("Setting {KEY}={code} on the group accepts the unsafe effects.{mismatch}"))
+        let code = self.diff.override_code.as_ref().filter(|_| !self.is_overridden)?;
+        Some(format!("Setting {KEY}={code} on the group accepts the unsafe effects."))
     }
 
     fn reported_until(&self) -> TimestampMs {

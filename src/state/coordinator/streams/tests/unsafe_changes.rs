@@ -181,7 +181,7 @@ fn override_from_a_running_group_matches_one_change_once() {
     assert!(rejection.contains(UNSAFE), "{rejection}");
     let setting = rejection.split(' ').find(|word| word.contains("override=")).unwrap();
     run(&mut script, &format!("L A\nconfig {setting}\nrestart\ntopology 0: source=in changelog=c"));
-    assert!(join(&mut script, "a 0 0 9 in 0 9 9").contains("override did not match"));
+    assert!(join(&mut script, "a 0 0 9 in 0 9 9").contains(UNSAFE));
     script.command(&format!("topology {new}"));
     join(&mut script, "a 0 0 9 in 0 9 9");
     assert!(is_accepted(&script));
@@ -191,7 +191,7 @@ fn override_from_a_running_group_matches_one_change_once() {
     join(&mut script, "a 0 0 9 in 0 9 9");
     assert!(!script.streams_group().is_empty());
     run(&mut script, &format!("L B\ntopology {new}"));
-    assert!(join(&mut script, "a 0 0 12 in 0 12 12").contains("override did not match"));
+    assert!(join(&mut script, "a 0 0 12 in 0 12 12").contains(UNSAFE));
 }
 
 #[test]
