@@ -203,6 +203,7 @@ public final class Roll {
         long now = System.currentTimeMillis();
         if (now - lastProcessed[task] > PAUSE_MS_MIN) {
             pauses.add(new long[] {lastProcessed[task], now});
+            System.err.printf("%d task %d resumes on %s after %d ms%n", now, task, instance, now - lastProcessed[task]);
         }
         lastProcessed[task] = now;
         if (!instance.equals(owners[task])) {

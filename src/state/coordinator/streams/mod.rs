@@ -24,6 +24,7 @@ mod invariants;
 mod lags;
 mod lineage;
 mod logs;
+mod lookahead;
 mod member;
 mod membership;
 pub mod moves;

@@ -17,7 +17,7 @@ use super::records::{
 use super::soft::restores::Restores;
 use super::soft::{SoftGroup, SoftMember};
 use super::tasks::{ActiveTasks, SubtopologyId, TaskSet, Tasks};
-use super::{StreamsGroup, assignor, config};
+use super::{StreamsGroup, assignor, config, lookahead};
 use crate::coordinator::members::{TargetMetadata, target_records};
 use crate::coordinator::{GroupError, Record};
 
@@ -99,11 +99,18 @@ impl AssignorInput {
     }
 
     /// Runs an assignor, whose plan must list every member of its input.
-    pub(crate) fn plan<E>(mut self, assignor: impl FnOnce(&GroupSpec) -> Result<Plan, E>) -> Result<Plan, E> {
+    pub(crate) fn plan<E>(mut self, assignor: impl Fn(&GroupSpec) -> Result<Plan, E>) -> Result<Plan, E> {
         let (pins, handover) = (std::mem::take(&mut self.pins), std::mem::take(&mut self.handover));
         let restores = self.spec.members.keys().zip(&self.uncopied).filter(|_| !handover.0.is_empty());
         let restores: BTreeMap<_, _> =
             restores.map(|(id, member)| (id.clone(), Arc::clone(&member.restores))).collect();
+        let mut members = self.spec.members.values().zip(&self.uncopied);
+        let only_warms_up = members.all(|(spec, member)| {
+            let no_tasks = TaskSet::default();
+            !spec.may_be_dead()
+                && member.restores.behind.is_subset(spec.target.as_ref().map_or(&no_tasks, |it| &it.warmup))
+        });
+        let may_look_ahead = only_warms_up && pins.is_empty() && handover.0.is_empty();
         let mut spec = self.into_spec();
         for pin in pins.iter().rev() {
             pin.hide(&mut spec);
@@ -113,6 +120,12 @@ impl AssignorInput {
             pin.apply(&mut plan, &mut spec);
         }
         handover.apply(&mut plan, &spec, |id| &restores.get(id).expect("each member has its restores").caught_up);
+        if may_look_ahead
+            && let Some(planned) = lookahead::plan(spec, &plan, |spec| assignor(spec).ok())
+            && let Some(moves) = &mut plan.moves
+        {
+            moves.planned = planned;
+        }
         Ok(plan)
     }
 

@@ -16,7 +16,7 @@ mod sticky;
 mod testing;
 mod validate;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 pub(super) use built_in::BuiltIn;
 pub use built_in::built_in;
@@ -25,6 +25,7 @@ pub(super) use validate::validate;
 
 use streamkeeper_base::types::{InstanceId, MemberId, ProcessId};
 
+use super::lookahead::PlannedMove;
 use super::tasks::{SubtopologyId, TaskSet, Tasks};
 
 /// Changelog offsets by task. For a task with several changelogs, the value is the sum of their offsets.
@@ -69,7 +70,7 @@ pub struct MemberSpec {
 }
 
 impl MemberSpec {
-    fn may_be_dead(&self) -> bool {
+    pub(super) fn may_be_dead(&self) -> bool {
         self.is_unresponsive || self.may_be_replaced
     }
 }
@@ -132,6 +133,8 @@ pub struct PendingMoves {
     pub queued_count: usize,
     /// The number of moves to processes that cannot warm up. They happen when a member joins.
     pub(crate) blocked_count: usize,
+    /// The warm-ups under way and the next ones, if they are planned in advance.
+    pub(crate) planned: VecDeque<PlannedMove>,
 }
 
 /// The reason an assignor failed. It is reported to the group's members in the heartbeat status.

@@ -12,11 +12,11 @@ use super::report;
 use crate::coordinator::members::pace::FIRST_START_DELAY_MS;
 use crate::coordinator::members::pace::HEARTBEATS_PER_SESSION;
 use crate::coordinator::members::presence::{self, Heartbeat};
-use crate::coordinator::streams::StreamsGroup;
 use crate::coordinator::streams::reconcile::MemberState;
 use crate::coordinator::streams::soft::restores::Restores;
 use crate::coordinator::streams::soft::{CachedTopology, SoftGroup, account_task_offsets};
 use crate::coordinator::streams::status::Status;
+use crate::coordinator::streams::{StreamsGroup, lookahead};
 use crate::coordinator::{Effect, Soft, TimerKey, members};
 use crate::{Env, RequestContext, Timers};
 
@@ -58,6 +58,9 @@ pub(super) fn update_soft_state(
     }
     if plan.target.has_run {
         group.steps.moves.clone_from(&plan.target.moves);
+    }
+    if let Some(moves) = group.steps.moves.as_mut().filter(|_| !plan.target.ended_moves.is_empty()) {
+        group.steps.has_news |= lookahead::advance(moves, &plan.target.ended_moves);
     }
     if plan.is_join && group.shutdown_requested_by.is_some() {
         group.joins_since_shutdown = group.joins_since_shutdown.saturating_add(1);

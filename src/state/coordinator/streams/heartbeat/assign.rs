@@ -9,11 +9,11 @@ use super::plan::{HeartbeatPlan, TargetUpdate};
 use crate::coordinator::GroupError;
 use crate::coordinator::members::schedule::is_interval_over;
 use crate::coordinator::streams::config::{self, AssignorKind};
-use crate::coordinator::streams::holds;
 use crate::coordinator::streams::records::StreamsGroupMetadataValue;
 use crate::coordinator::streams::soft::steps::Steps;
 use crate::coordinator::streams::target::{self, Candidate, Delay};
 use crate::coordinator::streams::tasks::TaskSet;
+use crate::coordinator::streams::{holds, lookahead};
 use crate::coordinator::{AssignmentTask, TaskInput};
 
 impl TargetUpdate {
@@ -38,7 +38,7 @@ pub(super) fn update_target(
     if target::is_probe(group, metadata) {
         let is_wanted = is_computing(view, metadata.epoch) || (is_interval_over && should_probe(view, plan));
         if !is_wanted {
-            return Ok(TargetUpdate::default());
+            return Ok(is_interval_over.then(|| planned_step(view, plan, metadata)).flatten().unwrap_or_default());
         }
     } else if view.initial_delay_is_running || plan.initial_delay_ms.is_some() {
         return Ok(TargetUpdate::delayed(Delay::Initial));
@@ -57,6 +57,27 @@ pub(super) fn update_target(
     let stored = |member_id: &MemberId| candidates.get(member_id)?.target;
     let computed = target::to_store(result.assignment, (group, metadata), stored, view.env.wall());
     Ok(TargetUpdate { computed, has_run: true, moves: result.moves, ..TargetUpdate::default() })
+}
+
+/// Takes the next step without the assignor, if it is planned and nothing else has happened.
+fn planned_step(
+    view: &HeartbeatView<'_, '_>,
+    plan: &HeartbeatPlan<'_>,
+    metadata: &StreamsGroupMetadataValue,
+) -> Option<TargetUpdate> {
+    let soft = view.soft.filter(|soft| !soft.steps.has_news && !plan.offsets.has_news && !plan.is_join)?;
+    let is_sender = |member_id: &MemberId| *member_id == plan.member.member_id;
+    let (ended_moves, changed) = lookahead::step(
+        soft.steps.moves.as_ref()?,
+        |member_id, (id, partition)| {
+            let stored = || soft.members.get(member_id).map(|member| &member.restores);
+            let restores = if is_sender(member_id) { Some(&plan.offsets.restores) } else { stored() };
+            restores.is_some_and(|restores| restores.caught_up.contains(id, *partition))
+        },
+        |member_id| view.group.target_of(member_id).filter(|_| !view.is_unresponsive(member_id)),
+    )?;
+    let computed = target::to_store(changed, (view.group, metadata), |id| view.group.target_of(id), view.env.wall());
+    Some(TargetUpdate { computed, ended_moves, ..TargetUpdate::default() })
 }
 
 /// Whether this heartbeat runs the assignor although the group has not changed.

@@ -209,8 +209,7 @@ fn update_member(
     }
 
     let soft_group = soft.streams.get_mut(&group_id).expect("applying a plan creates the group's soft state");
-    let mut response = response::from_plan(&plan, soft_group, env, &config, context);
-    response.heartbeat_interval_ms = interval_ms;
+    let mut response = response::from_plan(&plan, soft_group, env, &config, context, interval_ms);
     if lacks_description(&plan, env, context.version) {
         response.topology_description_required =
             soft_group.description_backoff.try_attempt(plan.topology_epoch, env.now);

@@ -68,6 +68,8 @@ pub(super) struct TargetUpdate {
     pub(super) has_run: bool,
     /// The moves that remain after that run.
     pub(super) moves: Option<PendingMoves>,
+    /// The planned moves that `computed` ends, if the assignor did not run (see `lookahead`).
+    pub(super) ended_moves: Vec<usize>,
     /// The reason a due assignment was delayed.
     pub(super) delay: Option<Delay>,
     /// The assignment to compute on a background thread.

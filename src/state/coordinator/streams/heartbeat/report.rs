@@ -115,7 +115,8 @@ fn track_restores(
     let has_pending_moves = view.soft.is_some_and(|soft| soft.steps.has_pending_moves());
     let has_stalled_task = !restores.behind.is_disjoint(&target.active);
     let may_act = || kind == AssignorKind::Custom || has_pending_moves || has_stalled_task || is_any_task_stalled(view);
-    reported.has_news |= restores.has_news(&before.restores, target) && may_act();
+    let has_planned_moves = view.soft.is_some_and(|soft| soft.steps.has_planned_moves());
+    reported.has_news |= restores.has_news(&before.restores, target, has_planned_moves) && may_act();
     reported.is_restoring = has_stalled_task || restores.caught_up.len() < target.standby.len() + target.warmup.len();
     reported.restores = Arc::new(restores);
 }

@@ -52,6 +52,7 @@ pub(super) fn from_plan(
     env: &Env,
     config: &GroupConfig,
     context: &RequestContext<StreamsGroupHeartbeatRequest>,
+    interval_ms: i32,
 ) -> StreamsGroupHeartbeatResponse {
     let mut statuses = statuses(plan, soft);
     if context.version >= FIRST_VERSION_WITH_TAGS_STATUS {
@@ -59,8 +60,11 @@ pub(super) fn from_plan(
     }
     let member_id = plan.member.member_id.as_str().into();
     let mut response = with_settings(member_id, plan.current().member_epoch, config, context.version);
-    // A client reports a standby's progress only at this interval, and the next move may be waiting for it.
-    if plan.offsets.is_restoring || soft.steps.has_pending_moves() {
+    response.heartbeat_interval_ms = interval_ms;
+    // A client reports a replica's progress only at this interval, and the next move may be waiting for it.
+    if plan.offsets.is_restoring {
+        response.task_offset_interval_ms = response.task_offset_interval_ms.min(interval_ms);
+    } else if soft.steps.has_pending_moves() {
         response.task_offset_interval_ms = response.task_offset_interval_ms.min(config.streams_heartbeat_interval_ms);
     }
     response.status = Some(statuses);

@@ -177,11 +177,11 @@ impl Restores {
     }
 
     /// Whether the assignor has learned something since `before`. That a warm-up lags is what it assumes anyway, and that
-    /// a replica is gone is its own doing.
-    pub(in crate::coordinator::streams) fn has_news(&self, before: &Self, target: &Tasks) -> bool {
+    /// a replica is gone is its own doing. If it `has_planned` the next moves, it also expects replicas to catch up.
+    pub(in crate::coordinator::streams) fn has_news(&self, before: &Self, target: &Tasks, has_planned: bool) -> bool {
         let has_restored_active = !before.behind.difference(&self.behind).is_disjoint(&target.active);
         let lags_unexpectedly = !self.behind.difference(&before.behind).is_subset(&target.warmup);
-        has_restored_active || lags_unexpectedly || !self.caught_up.is_subset(&before.caught_up)
+        has_restored_active || lags_unexpectedly || (!has_planned && !self.caught_up.is_subset(&before.caught_up))
     }
 
     /// Whether only the passing of time can make the task count as caught up.

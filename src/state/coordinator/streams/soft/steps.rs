@@ -38,6 +38,11 @@ impl Steps {
         self.settings = settings(config);
         self.has_news = false;
         self.was_discarded = false;
+        self.moves.iter_mut().for_each(|moves| moves.planned.clear());
+    }
+
+    pub(in crate::coordinator::streams) fn has_planned_moves(&self) -> bool {
+        self.moves.as_ref().is_some_and(|moves| !moves.planned.is_empty())
     }
 
     pub(in crate::coordinator::streams) fn has_pending_moves(&self) -> bool {

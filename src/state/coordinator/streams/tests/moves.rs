@@ -69,7 +69,7 @@ fn moves(script: &Script) -> ExplainedMoves {
 fn task_moves_to_its_standby_when_that_has_caught_up() {
     let mut script = start(2, &["streams.num.standby.replicas=1"]);
     let response = heartbeat(&mut script, "B", &["offsets=0:0:5;0:1:5", "ends=0:0:100;0:1:100"]);
-    assert_eq!(response.task_offset_interval_ms, 5_000, "the nominal heartbeat interval");
+    assert_eq!(response.task_offset_interval_ms, response.heartbeat_interval_ms);
     assert_eq!(script.streams_group().epoch(), 3, "a probe that changes nothing keeps the epoch");
     let [pending] = &moves(&script).under_way[..] else { panic!("{:?}", moves(&script)) };
     assert_eq!((&*pending.member_id, pending.role, pending.next_role), ("B", Role::Standby, Some(Role::Active)));
@@ -82,7 +82,7 @@ fn task_moves_to_its_standby_when_that_has_caught_up() {
 #[test]
 fn standby_that_falls_behind_in_a_balanced_group_changes_nothing() {
     let mut script = start(1, &["streams.num.standby.replicas=1"]);
-    for (offset, interval_ms) in [(100, 60_000), (5, 5_000), (100, 60_000)] {
+    for (offset, interval_ms) in [(100, 60_000), (5, 500), (100, 60_000)] {
         let response = heartbeat(&mut script, "B", &[&format!("offsets=0:0:{offset}"), "ends=0:0:100"]);
         assert_eq!((response.member_epoch, response.task_offset_interval_ms), (3, interval_ms));
     }
@@ -610,4 +610,36 @@ fn task_that_moves_to_its_standby_leaves_a_standby_behind() {
     heartbeat(&mut script, "B", &[]);
     let counts = ["A", "B", "C"].map(|id| script.streams_group().target_of(id).unwrap());
     assert_eq!(counts.map(|tasks| (tasks.active.len(), tasks.standby.len())), [(0, 1), (1, 0), (0, 0)]);
+}
+
+#[test]
+fn large_scale_out_takes_its_steps_without_the_assignor() {
+    let mut script = start(240, &[]);
+    let mut planned_step_count = 0;
+    while moves(&script).count() > 0 {
+        let warmup = script.streams_group().target_of("B").unwrap().warmup.clone();
+        assert!((1..=2).contains(&warmup.len()));
+        assert!(moves(&script).under_way.iter().all(|it| it.next_role == Some(Role::Active)));
+        let before = script.streams_group().target_of("B").unwrap().active.clone();
+        let lists = |offset| warmup.iter().map(|(_, task)| format!("0:{task}:{offset}")).collect::<Vec<_>>().join(";");
+        heartbeat(&mut script, "B", &[&format!("offsets={}", lists(5)), &format!("ends={}", lists(100))]);
+        assert_eq!(active_count(&script, "B"), before.len());
+
+        planned_step_count += usize::from(script.harness.soft.streams["g"].steps.has_planned_moves());
+        heartbeat(&mut script, "B", &[&format!("offsets={}", lists(95))]);
+        assert_eq!(script.streams_group().target_of("B").unwrap().active.difference(&before), warmup);
+        assert_eq!(active_count(&script, "A") + active_count(&script, "B"), 240);
+    }
+    assert_eq!((active_count(&script, "B"), planned_step_count), (120, 42));
+}
+
+#[test]
+fn planned_moves_end_when_a_standby_falls_behind() {
+    let mut script = start(240, &["streams.num.standby.replicas=1"]);
+    let all = |offset| (0..240).map(|task| format!("0:{task}:{offset}")).collect::<Vec<_>>().join(";");
+    heartbeat(&mut script, "B", &[&format!("offsets={}", all(100)), &format!("ends={}", all(100))]);
+    run(&mut script, "J C pC offsets= ends=");
+    assert!(script.harness.soft.streams["g"].steps.has_planned_moves());
+    heartbeat(&mut script, "B", &[&format!("offsets={}", all(5))]);
+    assert!(!script.harness.soft.streams["g"].steps.has_planned_moves());
 }
