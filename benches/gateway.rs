@@ -1,7 +1,6 @@
 //! Measures the gateway's overhead against a direct connection, in alternating rounds, and its failover time.
 //!
-//! Run `cargo bench --bench gateway -- BROKER`, where `BROKER` is the address of a single-broker cluster without
-//! streams groups.
+//! Run `cargo bench --bench gateway -- BROKER`, where `BROKER` is the address of a single-broker cluster.
 
 #![allow(clippy::indexing_slicing, clippy::cast_precision_loss, reason = "benchmark code")]
 

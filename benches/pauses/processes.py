@@ -40,17 +40,21 @@ def start_streamkeeper(
     return broker
 
 
-def start_kafka(stack: ExitStack, directory: Path, port: int) -> None:
-    """Kafka also listens on the next two ports."""
+def start_kafka(
+    stack: ExitStack, directory: Path, port: int, version: str = "4.4.0", count: int = 1, settings: Sequence[str] = ()
+) -> list[subprocess.Popen[bytes]]:
+    """Each broker listens on three ports, from `port` on."""
     # Replaces the script's JVM options, which turn the optimizing compiler off.
     os.environ.setdefault("KAFKA_JVM", "-Xmx512m")
-    with (directory / "broker.log").open("w") as log:
-        command = [f"{ROOT}/tests/interop/kafka/start", "4.4.0", str(directory), "0", "1", str(port)]
-        broker = subprocess.Popen(command, stdout=log, stderr=log)
-    stack.callback(broker.wait)
-    stack.callback(broker.kill)
-    while broker.poll() is None:
+    brokers = []
+    for number in range(count):
+        arguments = [version, f"{directory}/kafka-{number}", str(number), str(count), str(port), *settings]
+        with (directory / "broker.log").open("a") as log:
+            brokers.append(subprocess.Popen([f"{ROOT}/tests/interop/kafka/start", *arguments], stdout=log, stderr=log))
+        stack.callback(brokers[-1].wait)
+        stack.callback(brokers[-1].kill)
+    while all(broker.poll() is None for broker in brokers):
         with suppress(ConnectionRefusedError), socket.create_connection(("127.0.0.1", port)):
-            return
+            return brokers
         time.sleep(0.2)
     raise RuntimeError(f"Kafka did not start; see {directory}/broker.log")

@@ -18,15 +18,24 @@ INPUT_INTERVAL_S = 0.05
 class Traffic:
     """Each input record has its partition as the key, and its number within the partition as the value."""
 
-    def __init__(self, stack: ExitStack, bootstrap: str, exactly_once_groups: list[str], progress: Progress) -> None:
-        self.inputs_per_partition = 0
+    def __init__(
+        self,
+        stack: ExitStack,
+        bootstrap: str,
+        exactly_once_groups: list[str],
+        progress: Progress,
+        first_number: int = 0,
+    ) -> None:
+        self.inputs_per_partition = first_number
         # How often each group has committed the output for a partition and number.
         self.outputs: dict[str, Counter[tuple[int, int]]] = {group: Counter() for group in exactly_once_groups}
         self._progress = progress
 
         topics = [f"{group}-output" for group in exactly_once_groups]
         admin = AdminClient({"bootstrap.servers": bootstrap})
-        for created in admin.create_topics([NewTopic(topic, PARTITIONS, 1) for topic in ["input", *topics]]).values():
+        missing = {"input", *topics} - admin.list_topics().topics.keys()
+        new_topics = [NewTopic(topic, PARTITIONS, -1) for topic in missing]
+        for created in admin.create_topics(new_topics).values() if missing else ():
             created.result()
 
         settings = {"bootstrap.servers": bootstrap, "log_level": "0"}

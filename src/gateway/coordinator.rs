@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use streamkeeper_base::types::{ErrorCode, IS_CHECKED_BUILD, Lsn, TopicName};
+use streamkeeper_base::types::{ErrorCode, IS_CHECKED_BUILD, Lsn, TopicName, TransactionalId};
 use streamkeeper_node::{Call, ClusterInput, Handle, Input, Unavailable, calls, remote};
 use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 use streamkeeper_protocol::{Response, StrBytes};
-use streamkeeper_state::coordinator::remote::{GatewayQuery, GatewayReply, GroupInventory, GroupStatus};
+use streamkeeper_state::coordinator::remote::{GatewayNews, GatewayQuery, GatewayReply, GroupInventory, GroupStatus};
 use streamkeeper_state::coordinator::streams::TopicOffsets;
 use streamkeeper_state::metadata::TopicSpec;
 use streamkeeper_state::{ReplyTo, RequestContext};
@@ -72,6 +72,15 @@ impl Coordinator {
         let reply = self.query(query).await?;
         let GatewayReply::Validation(result) = reply else { return Err(UNEXPECTED_REPLY) };
         result
+    }
+
+    /// See [`GatewayQuery::ValidateAbort`].
+    pub(super) async fn is_abandoned(&self, id: &TransactionalId) -> bool {
+        self.validate(GatewayQuery::ValidateAbort(id.clone())).await.is_ok()
+    }
+
+    pub(super) async fn tell(&self, group: &str, news: GatewayNews) {
+        self.notify(Input::Extension(ClusterInput::Remote(remote::Input::News(group.into(), news)))).await;
     }
 
     /// Submits an input without waiting for a reply. Does nothing if the runtime has stopped.

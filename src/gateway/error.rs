@@ -13,8 +13,6 @@ pub enum GatewayError {
     Cluster { action: String, error: AdminError },
     #[error("the upstream cluster does not support {0}; the gateway requires Apache Kafka 3.0 or later")]
     Unsupported(String),
-    #[error("the upstream cluster already supports streams groups; connect the applications to it, without a gateway")]
-    NotNeeded,
     #[error("topic {topic} cannot be used as the gateway's journal: {reason}")]
     Journal { topic: String, reason: String },
     #[error("cannot listen on {address} for {purpose}: {error}; see --listen and --broker-port")]

@@ -11,6 +11,7 @@ use futures_util::stream::{BoxStream, StreamExt, poll_fn};
 use streamkeeper_base::config::{Address, Config, ConfigError};
 use streamkeeper_broker::authentication::tls_handshake;
 use streamkeeper_broker::offload::{Offload, off_worker};
+use streamkeeper_client::Security;
 use streamkeeper_node::blocking::run_blocking;
 use streamkeeper_security::tls::{ClientAuth, ServerTls};
 use streamkeeper_security::{Reloadable, Settings, Stream};
@@ -31,6 +32,11 @@ pub trait Host: Send + Sync {
     fn listen(&self, address: Address, backlog: u32) -> BoxFuture<'_, io::Result<Listener>>;
 
     fn spawn(&self, task: BoxFuture<'static, ()>);
+
+    /// Opens a plain connection to another gateway.
+    fn connect_to_peer(&self, address: String) -> Opening {
+        Box::pin(async move { Security::default().open(&address).await })
+    }
 
     /// Wraps the future that opens a broker connection, so that its TLS handshake does not delay other connections.
     fn connect(&self, opening: Opening) -> Opening {

@@ -1,5 +1,5 @@
-//! The gateway: a Kafka protocol proxy that adds streams groups (KIP-1071) to an upstream cluster that does not support
-//! them (`docs/gateway.md`).
+//! The gateway: a Kafka protocol proxy that coordinates streams groups (KIP-1071) for an upstream cluster
+//! (`docs/gateway.md`).
 //!
 //! Client connections are proxied to the brokers ([`connection`]), and requests about streams groups are intercepted
 //! and served locally ([`handlers`]). The gateway stores nothing on disk.
@@ -39,6 +39,7 @@ mod lease;
 mod listeners;
 mod maintenance;
 mod memberships;
+mod native;
 mod pool;
 mod ports;
 mod request_error;
@@ -48,6 +49,7 @@ mod serve;
 mod tests;
 mod topic_offsets;
 mod topics;
+mod transactions;
 mod upstream;
 pub mod watchdog;
 
@@ -135,12 +137,12 @@ async fn alternate(options: Options, stop: CancellationToken) -> Result<(), Gate
     };
 
     let mut lease = Lease::new(upstream.admin.fork(), &options.name, options.instance);
-    while let Some(acquired) = stop.run_until_cancelled(lease.acquire(&enter_standby)).await {
+    while let Some(acquired) = stop.run_until_cancelled(lease.acquire(&options, &enter_standby)).await {
         let result = match acquired {
             Ok(mut membership) => {
                 let serve_result = tokio::select! {
                     biased;
-                    lease_error = lease.keep_alive(&mut membership) => Err(lease_error),
+                    lease_error = lease.keep_alive(&mut membership, options.state.subscribe()) => Err(lease_error),
                     outcome = Box::pin(serve::serve(&options, &upstream, &stop)) => outcome,
                 };
                 if matches!(*options.state.borrow(), ServerState::Running(_)) {

@@ -19,7 +19,7 @@ use streamkeeper_client::admin::{Admin, AdminError, CoordinatorRoute, StaticMemb
 use streamkeeper_node::Input;
 use streamkeeper_node::metrics::GatewayMetrics;
 use streamkeeper_state::coordinator;
-use streamkeeper_state::coordinator::remote::GroupStatus;
+use streamkeeper_state::coordinator::remote::{GatewayNews, GroupStatus};
 use tokio::sync::{Mutex, RwLock, RwLockReadGuard};
 
 use super::coordinator::Coordinator;
@@ -129,6 +129,10 @@ impl Memberships {
         }
 
         let joined = self.pool.get().await.admin.join_static(&mut locked.route, &self.options).await;
+        if joined.as_ref().is_err_and(is_taken) {
+            // Otherwise each partition would have two owners.
+            self.coordinator.tell(group, GatewayNews::Taken).await;
+        }
         let member = joined.map_err(|error| join_error(group, &error))?;
         self.coordinator.confirm_ownership().await?;
 
@@ -288,14 +292,20 @@ fn is_coordinator_unavailable(code: ErrorCode) -> bool {
     )
 }
 
+/// Whether a join has failed because the group has other members. Kafka 4.0 and 4.1 return `UNKNOWN_SERVER_ERROR` for a
+/// KIP-848 consumer group.
+fn is_taken(error: &AdminError) -> bool {
+    matches!(
+        error,
+        AdminError::Refused { code: ErrorCode::InconsistentGroupProtocol | ErrorCode::UnknownServerError, .. }
+    )
+}
+
 /// Maps a failed join to the error for the streams group member.
 fn join_error(group: &str, error: &AdminError) -> RequestError {
     tracing::warn!(group_id = group, %error, "cannot join the classic group in the upstream cluster as its static member");
     match *error {
-        // Kafka 4.0 and 4.1 return `UNKNOWN_SERVER_ERROR` for a KIP-848 consumer group.
-        AdminError::Refused { code: ErrorCode::InconsistentGroupProtocol | ErrorCode::UnknownServerError, .. } => {
-            RequestError::not_a_streams_group(group)
-        }
+        _ if is_taken(error) => RequestError::not_a_streams_group(group),
         AdminError::Refused { code, .. } if !is_membership_fenced(code) => RequestError::with_message(
             code,
             format!("The upstream cluster does not allow the gateway's own principal to join the group: {error}."),

@@ -20,7 +20,7 @@ use super::pool::Pool;
 use super::ports::Ports;
 use super::topics::TopicCache;
 use super::upstream::Upstream;
-use super::{GatewayError, Options, Role, connection, listeners, maintenance};
+use super::{GatewayError, Options, Role, connection, listeners, maintenance, transactions};
 
 /// How long the final journal transactions may take at shutdown.
 const STOP_TIMEOUT: Duration = Duration::from_secs(1);
@@ -40,7 +40,8 @@ pub(super) async fn serve(
         Ok::<_, GatewayError>((journal, runtime, initial_topics))
     };
     let Some(taken_over) = stop.run_until_cancelled(loading).await else { return Ok(()) };
-    let (journal, runtime, initial_topics) = taken_over?;
+    let (journal, mut runtime, initial_topics) = taken_over?;
+    let abandoned = runtime.abandoned_transactions();
 
     let (metrics, gateway_metrics) = Metrics::for_gateway().map_err(GatewayError::internal)?;
     let metrics = Arc::new(metrics);
@@ -72,6 +73,7 @@ pub(super) async fn serve(
     }
     let bootstrap = listeners::open_for_bootstrap(&gateway).await?;
     maintenance::start(&gateway);
+    gateway.spawn(transactions::abort_abandoned(Arc::clone(&gateway), abandoned));
     let running = Running {
         spool: Spool::of(&handle, Arc::clone(&metrics)),
         handle,

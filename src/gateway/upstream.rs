@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use streamkeeper_base::types::{CollectMap, ErrorCode};
+use streamkeeper_base::types::CollectMap;
 use streamkeeper_client::{Admin, AdminError, AdminOptions};
-use streamkeeper_protocol::messages::{ApiVersionsRequest, StreamsGroupDescribeRequest};
+use streamkeeper_protocol::messages::ApiVersionsRequest;
 use streamkeeper_protocol::{ApiKey, message};
 
-use super::{GatewayError, Options, journal, lease, ports};
+use super::{GatewayError, Options, journal, ports};
 
 /// The timeout of one operation, including retries. The upstream cluster takes 10 to 20 s to fail over from a dead
 /// broker.
@@ -76,10 +76,6 @@ impl Upstream {
         let mut admin = connecting.await.map_err(unreachable)?;
 
         let versions = check_versions(&mut admin).await?;
-        let advertises_streams_groups = versions.at_most(ApiKey::StreamsGroupDescribe, 0) >= 0;
-        if advertises_streams_groups && has_streams_groups(&mut admin, options).await? {
-            return Err(GatewayError::NotNeeded);
-        }
         // Check that every broker's local port is in range.
         for id in admin.nodes().keys() {
             ports::port_of(options, *id)?;
@@ -105,14 +101,4 @@ async fn check_versions(admin: &mut Admin) -> Result<Versions, GatewayError> {
         }
     }
     if missing.is_empty() { Ok(versions) } else { Err(GatewayError::Unsupported(missing.join(", "))) }
-}
-
-/// Kafka advertises `StreamsGroupDescribe` even when streams groups are disabled, so this sends a request to find out.
-async fn has_streams_groups(admin: &mut Admin, options: &Options) -> Result<bool, GatewayError> {
-    let request = message!(StreamsGroupDescribeRequest { group_ids: vec![lease::group_id(&options.name).into()] });
-    let described = admin.send_to_any(&request).await.map_err(unreachable)?.groups;
-    // `UNSUPPORTED_VERSION` means that streams groups are disabled. A missing permission is inconclusive, and is
-    // reported later, when the lease is acquired. Any other code means that streams groups are enabled.
-    let tolerated = [ErrorCode::UnsupportedVersion, ErrorCode::GroupAuthorizationFailed].map(ErrorCode::code);
-    Ok(described.iter().any(|group| !tolerated.contains(&group.error_code)))
 }

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use super::engine::remote::update_topics;
 pub use super::engine::remote::{Input, TopicChanges};
 use streamkeeper_base::config::Config;
-use streamkeeper_base::types::{ClusterId, Lsn, Rng};
+use streamkeeper_base::types::{ClusterId, Lsn, Rng, TransactionalId};
 use streamkeeper_log::Logs;
 use streamkeeper_platform::clock::Clock;
 use streamkeeper_runtime::assignments;
@@ -78,6 +78,13 @@ impl RemoteRuntime {
     /// The loaded streams groups and the topics of their topologies.
     pub fn group_inventory(&self) -> GroupInventory {
         self.engine.coordinator().inventory()
+    }
+
+    /// Returns the transactional ids of dead members, one for each removal.
+    pub fn abandoned_transactions(&mut self) -> mpsc::UnboundedReceiver<TransactionalId> {
+        let (sender, ids) = mpsc::unbounded_channel();
+        self.engine.extension.abandoned = Some(sender);
+        ids
     }
 
     /// Returns a handle and the future that drives the runtime. The future completes when a journal commit fails, or

@@ -6,8 +6,8 @@ use streamkeeper_base::config::{Config, NewTopic, TopicConfig};
 use streamkeeper_base::types::printable::{pluralize, printable};
 use streamkeeper_base::types::{CollectMap, ErrorCode};
 use streamkeeper_client::admin::{
-    AclEntry, CommittedOffset, ConfigResourceType, GroupType, InternalTopic, ResourcePattern, TopicPartition,
-    TopologyDetails, acl_creation, creatable_topic,
+    AclEntry, CommittedOffset, ConfigResourceType, GroupType, ResourcePattern, TopicPartition, acl_creation,
+    creatable_topic,
 };
 use streamkeeper_cluster::access;
 use streamkeeper_node::{ClusterInput, Input, Unavailable};
@@ -21,7 +21,6 @@ use streamkeeper_protocol::messages::{
     OffsetCommitRequest,
 };
 use streamkeeper_protocol::{Response, StrBytes, message};
-use streamkeeper_state::coordinator::streams::records::{StreamsGroupTopologyValue, Subtopology, TopicInfo};
 use streamkeeper_state::{coordinator, metadata};
 
 use super::catalog::{Catalog, Configs, Topic};
@@ -68,7 +67,7 @@ pub(super) fn build(catalog: &Catalog, config: &Config) -> Result<(NewState, Vec
                 committed.metadata.is_empty()
                     && catalog.logs.get(partition).is_some_and(|log| committed.offset == log.start)
             });
-            state.import_topology(&id.as_str().into(), stored_topology(topology), is_reset);
+            state.import_topology(&id.as_str().into(), &topology.to_wire(), is_reset);
         }
     }
     for (resource, entry) in &catalog.acls {
@@ -137,29 +136,6 @@ fn set_group_config(state: &mut NewState, id: &str, key: &str, value: &str) -> R
     })];
     let input = |context| Input::Metadata(metadata::Input::IncrementalAlterConfigs(context));
     check(state.request(1, message!(IncrementalAlterConfigsRequest { resources: resources }), input)?)
-}
-
-fn stored_topology(described: &TopologyDetails) -> StreamsGroupTopologyValue {
-    let names = |names: &[String]| names.iter().map(|name| name.as_str().into()).collect();
-    let internal = |topic: &InternalTopic| TopicInfo {
-        name: topic.name.as_str().into(),
-        partitions: topic.partitions,
-        replication_factor: 0,
-        topic_configs: topic.configs.clone().into_iter().collect(),
-    };
-    let subtopologies = described.subtopologies.iter().map(|it| Subtopology {
-        subtopology_id: it.id.as_str().into(),
-        source_topics: names(&it.source_topics),
-        repartition_sink_topics: names(&it.repartition_sink_topics),
-        repartition_source_topics: it.repartition_source_topics.iter().map(internal).collect(),
-        state_changelog_topics: it
-            .changelog_topics
-            .iter()
-            .map(|it| TopicInfo { partitions: 0, ..internal(it) })
-            .collect(),
-        ..Subtopology::default()
-    });
-    StreamsGroupTopologyValue { epoch: described.epoch, topology_id: None, subtopologies: subtopologies.collect() }
 }
 
 type OffsetsOfTopic<'a> = [(&'a TopicPartition, &'a CommittedOffset)];

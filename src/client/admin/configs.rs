@@ -90,7 +90,8 @@ impl Admin {
 }
 
 /// The change that sets a config or, for `None`, deletes it.
-pub(super) fn alterable_config(name: &str, value: Option<&str>) -> AlterableConfig {
+#[doc(hidden)]
+pub fn alterable_config(name: &str, value: Option<&str>) -> AlterableConfig {
     message!(AlterableConfig {
         name: name.into(),
         config_operation: if value.is_some() { SET } else { DELETE },

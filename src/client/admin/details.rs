@@ -2,6 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use streamkeeper_protocol::message;
+use streamkeeper_protocol::messages::streams_group_heartbeat_request::{KeyValue, Subtopology, TopicInfo, Topology};
+
 use super::GroupDescription;
 
 /// Sorted partition indexes, by topic.
@@ -123,6 +126,37 @@ impl TopologyDetails {
             names.remove(&input);
         }
         names.into_iter().collect()
+    }
+
+    /// Returns the topology as a member would send it, except for what a description lacks.
+    #[doc(hidden)]
+    pub fn to_wire(&self) -> Topology {
+        let names = |names: &[String]| names.iter().map(|name| name.as_str().into()).collect();
+        let config = |(key, value): (&String, &String)| {
+            message!(KeyValue { key: key.as_str().into(), value: value.as_str().into() })
+        };
+        let internal = |topic: &InternalTopic, partitions| {
+            let topic_configs = topic.configs.iter().map(config).collect();
+            message!(TopicInfo {
+                name: topic.name.as_str().into(),
+                partitions: partitions,
+                topic_configs: topic_configs
+            })
+        };
+        let subtopologies = self.subtopologies.iter().map(|it| {
+            message!(Subtopology {
+                subtopology_id: it.id.as_str().into(),
+                source_topics: names(&it.source_topics),
+                repartition_sink_topics: names(&it.repartition_sink_topics),
+                repartition_source_topics: it
+                    .repartition_source_topics
+                    .iter()
+                    .map(|it| internal(it, it.partitions))
+                    .collect(),
+                state_changelog_topics: it.changelog_topics.iter().map(|it| internal(it, 0)).collect(),
+            })
+        });
+        message!(Topology { epoch: self.epoch, subtopologies: subtopologies.collect() })
     }
 }
 

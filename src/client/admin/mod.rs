@@ -75,6 +75,8 @@ pub use self::types::{AclOperation, GroupState, GroupType, Node, TopicPartition}
 
 pub use self::acls::{AclEntry, AclFilter, ResourcePattern, acl_creation};
 use self::cluster::Cluster;
+#[doc(hidden)]
+pub use self::configs::alterable_config;
 pub use self::coordinator::CoordinatorRoute;
 pub use self::credentials::NewCredential;
 use self::erased::AdminRequest;

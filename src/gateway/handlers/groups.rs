@@ -43,10 +43,23 @@ impl Session<'_> {
     ) -> Result<DescribedStreamsGroup, RequestError> {
         check_code(upstream.error_code)?;
         let id = &upstream.group_id;
+        let status = self.gateway.coordinator.group_status(id).await?;
+        let version = self.gateway.versions.at_most(ApiKey::StreamsGroupDescribe, self.version);
         if &*upstream.group_state != "Dead" {
-            let status = self.gateway.coordinator.group_status(id).await?;
             if !self.is_local(id, status, &upstream.group_state) {
                 return Err(RequestError::not_a_streams_group(id));
+            }
+        } else if status != GroupStatus::Live && version >= 0 {
+            // `DescribeGroups` does not show the upstream cluster's own streams groups.
+            let native_request = message!(StreamsGroupDescribeRequest {
+                group_ids: vec![id.clone()],
+                include_authorized_operations: request.include_authorized_operations,
+                include_topology_description: request.include_topology_description && version == self.version,
+            });
+            let native = self.call_broker(&native_request, version).await?.groups.pop().ok_or(UNEXPECTED_REPLY)?;
+            if !matches!(check_code(native.error_code), Err(ErrorCode::GroupIdNotFound | ErrorCode::UnsupportedVersion))
+            {
+                return Ok(native);
             }
         }
 

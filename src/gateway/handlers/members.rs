@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use streamkeeper_base::types::TopicName;
+use streamkeeper_base::types::{ErrorCode, TopicName};
 use streamkeeper_protocol::member_epoch::JOIN_EPOCH;
 use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupTopologyDescriptionUpdateRequest};
 use streamkeeper_protocol::tags::is_trial;
+use streamkeeper_state::coordinator::remote::{GatewayNews, GroupStatus};
 use streamkeeper_state::coordinator::streams::{TopicOffsets, all_topic_names};
 
-use super::{Groups, HandlerResult, Session};
+use super::{Groups, HandlerResult, RequestError, Session};
 
 impl Session<'_> {
     pub(super) async fn heartbeat(&mut self, request: &StreamsGroupHeartbeatRequest) -> HandlerResult {
@@ -27,6 +28,9 @@ impl Session<'_> {
         {
             let topics: BTreeSet<TopicName> = all_topic_names(topology).map(TopicName::from).collect();
             self.authorize_topics_describe(&topics).await?;
+            if gateway.coordinator.group_status(group).await? != GroupStatus::Live {
+                Box::pin(self.adopt_native_group(group)).await?;
+            }
             if !is_trial(&request.unknown_tagged_fields) {
                 membership = Some(gateway.memberships.acquire_for_join(group).await?);
             }
@@ -55,6 +59,23 @@ impl Session<'_> {
             gateway.memberships.leave_if_empty(group).await;
         }
         Ok(Some(response.into()))
+    }
+
+    /// Copies the topology and the configs of a streams group of the upstream cluster, before the static membership converts it.
+    /// The join is retried while that group has members, which may be killed instances whose sessions have yet to expire.
+    async fn adopt_native_group(&mut self, group: &str) -> Result<(), RequestError> {
+        let gateway = self.gateway;
+        let Some(native) = gateway.native_groups(&[group]).await?.remove(group) else { return Ok(()) };
+        if !native.members.is_empty() {
+            let text = format!("Group {group} has members that connect to the cluster directly. Stop them all.");
+            gateway.ports.warn(self.ip, "a join waits for a streams group of the upstream cluster", &text);
+            return Err(RequestError::with_message(ErrorCode::CoordinatorLoadInProgress, text));
+        }
+        self.copy_native_configs(group).await?;
+        if let Some(topology) = native.topology.filter(|topology| !topology.subtopologies.is_empty()) {
+            gateway.coordinator.tell(group, GatewayNews::RanNatively(topology.to_wire())).await;
+        }
+        Ok(gateway.coordinator.confirm_ownership().await?)
     }
 
     pub(super) async fn update_topology_description(

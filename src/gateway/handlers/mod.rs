@@ -40,6 +40,7 @@ pub(super) struct Session<'a> {
     pub(super) broker: BrokerChannel,
     connection: ConnectionId,
     pub(super) used_for: ConnectionUse,
+    ip: IpAddr,
     client_host: Arc<str>,
     /// The groups on which the client has READ permission, and when the upstream cluster last confirmed it.
     readable_groups: BTreeMap<GroupId, Instant>,
@@ -87,6 +88,7 @@ impl<'a> Session<'a> {
             broker,
             connection: next_connection_id(),
             used_for: ConnectionUse::default(),
+            ip,
             client_host: format!("/{ip}").into(),
             readable_groups: BTreeMap::new(),
             client_id: Arc::default(),

@@ -14,8 +14,8 @@ use streamkeeper_protocol::messages::offset_delete_response::{
 use streamkeeper_protocol::messages::{
     OffsetCommitRequest, OffsetDeleteRequest, OffsetDeleteResponse, OffsetFetchRequest, TxnOffsetCommitRequest,
 };
-use streamkeeper_protocol::{Exchange, Response, message};
-use streamkeeper_state::coordinator::remote::{self, GatewayQuery, GroupStatus};
+use streamkeeper_protocol::{Exchange, Response, StrBytes, message};
+use streamkeeper_state::coordinator::remote::{self, GatewayNews, GatewayQuery, GroupStatus};
 
 use super::{HandlerResult, Session, check_code};
 use crate::error::is_membership_fenced;
@@ -31,12 +31,13 @@ pub(super) trait Commit: Exchange<Response: Into<Response>> + Sized {
 
     fn group(&self) -> &str;
     fn attempt(&self) -> remote::CommitAttempt;
+    fn transactional_id(&self) -> Option<StrBytes>;
     fn as_member(&self, member: &StaticMembership) -> Self;
     fn errors(response: &Self::Response) -> Vec<ErrorCode>;
 }
 
 macro_rules! commit {
-    ($request:ty, instance id since $since:literal, checked as version $version:literal, transactional $is_transactional:literal) => {
+    ($request:ty, instance id since $since:literal, checked as version $version:literal, transactional id $transactional_id:expr) => {
         impl Commit for $request {
             const INSTANCE_ID_SINCE: i16 = $since;
 
@@ -53,9 +54,13 @@ macro_rules! commit {
                     member: self.member_id.clone(),
                     epoch: self.generation_id_or_member_epoch,
                     version: $version,
-                    is_transactional: $is_transactional,
+                    is_transactional: self.transactional_id().is_some(),
                     partitions: partitions.collect(),
                 }
+            }
+
+            fn transactional_id(&self) -> Option<StrBytes> {
+                $transactional_id(self)
             }
 
             fn as_member(&self, member: &StaticMembership) -> Self {
@@ -77,8 +82,8 @@ macro_rules! commit {
 // A member sends the newest request version that the upstream cluster supports, and that version may predate member
 // epochs. The local coordinator therefore ignores the request's version, and validates every commit under the rules of
 // a fixed version that supports member epochs.
-commit!(OffsetCommitRequest, instance id since 7, checked as version 9, transactional false);
-commit!(TxnOffsetCommitRequest, instance id since 3, checked as version 5, transactional true);
+commit!(OffsetCommitRequest, instance id since 7, checked as version 9, transactional id |_| None);
+commit!(TxnOffsetCommitRequest, instance id since 3, checked as version 5, transactional id |it: &Self| Some(it.transactional_id.clone()));
 
 impl Session<'_> {
     /// Forwards the commit on the client's connection, so that a transactional commit stays in the application's
@@ -95,7 +100,13 @@ impl Session<'_> {
         for _ in 0..ATTEMPTS_MAX {
             let held = gateway.memberships.acquire(group).await?;
             let mut in_flight = held.begin_commit().await;
-            gateway.coordinator.validate(GatewayQuery::ValidateCommit(request.attempt())).await?;
+            let attempt = request.attempt();
+            let member = attempt.member.clone();
+            gateway.coordinator.validate(GatewayQuery::ValidateCommit(attempt)).await?;
+            if let Some(transactional_id) = request.transactional_id() {
+                let producer = GatewayNews::Producer { member, transactional_id, connection: self.connection };
+                gateway.coordinator.tell(group, producer).await;
+            }
             // Abandon the commit if the client has disconnected. Forwarding it could overwrite a newer commit that was
             // acknowledged on another connection.
             if self.broker.client_closed.is_cancelled() {

@@ -6,6 +6,8 @@ use std::ops::RangeInclusive;
 
 use streamkeeper_protocol::{Request, Response};
 
+const JOURNAL: &str = "sim-journal";
+
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Checker {
     /// Invariant violations found so far.
@@ -22,6 +24,10 @@ pub(super) struct Checker {
     /// Groups whose config change was acknowledged.
     pub(super) configured_groups: Vec<String>,
     pub(super) commit_count: u64,
+    /// The members whose producers a gateway has fenced.
+    pub(super) fenced: Vec<String>,
+    /// The number of takeovers that did not wait for the lease of a killed gateway.
+    pub(super) early_takeover_count: u64,
     /// The release that the members ran at each member epoch.
     pub(super) releases: BTreeMap<i32, u64>,
 }
@@ -47,6 +53,17 @@ impl Checker {
             if other != release {
                 self.violations.push(format!("releases {other} and {release} both had members at epoch {epoch}"));
             }
+        }
+    }
+
+    /// Checks a gateway's own request. It may end only the journal's transactions.
+    pub(super) fn on_own_request(&mut self, request: &Request) {
+        match request {
+            Request::EndTxn(end) if &*end.transactional_id != JOURNAL => self.violations.push(format!("{end:?}")),
+            Request::InitProducerId(init) if init.transactional_id.as_deref() != Some(JOURNAL) => {
+                self.fenced.extend(init.transactional_id.as_deref().map(str::to_owned));
+            }
+            _ => {}
         }
     }
 

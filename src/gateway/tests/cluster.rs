@@ -1,4 +1,4 @@
-//! A model of the upstream cluster: one Streamkeeper broker with streams groups disabled, presented as two brokers. One
+//! A model of the upstream cluster: one Streamkeeper broker, presented as two brokers. One
 //! of the two is the leader and coordinator for everything.
 //!
 //! The model injects faults: delayed requests, lost responses, and failover to the other broker.
@@ -24,11 +24,14 @@ use super::world::World;
 pub(super) fn security(world: &Arc<World>) -> Security {
     let world = Arc::clone(world);
     Security::simulated(Arc::new(move |address| {
-        let (near, far) = duplex(1024 * 1024);
-        let broker = address.strip_prefix("cluster:").unwrap().parse().unwrap();
-        tokio::spawn(serve(Arc::clone(&world), broker, far));
-        Ok(Box::new(near))
+        Ok(Box::new(connect(&world, address.strip_prefix("cluster:").unwrap().parse().unwrap())))
     }))
+}
+
+pub(super) fn connect(world: &Arc<World>, broker: i32) -> DuplexStream {
+    let (near, far) = duplex(1024 * 1024);
+    tokio::spawn(serve(Arc::clone(world), broker, far));
+    near
 }
 
 async fn serve(world: Arc<World>, broker: i32, stream: DuplexStream) -> Option<()> {
@@ -39,6 +42,9 @@ async fn serve(world: Arc<World>, broker: i32, stream: DuplexStream) -> Option<(
         let api = header.api.unwrap();
         let version = header.version;
         let request = Request::decode(api, version, body).unwrap();
+        if header.client_id.as_deref().is_some_and(|id| id.starts_with("streamkeeper-gateway")) {
+            world.checker.lock().on_own_request(&request);
+        }
         let is_commit = matches!(api, ApiKey::OffsetCommit | ApiKey::TxnOffsetCommit);
         let response = if let Some(code) = injected_error(&world, broker, api) {
             error_response(&request, version, code)
@@ -108,14 +114,11 @@ async fn handle(world: Arc<World>, request: Request, version: i16, delay: Durati
             }
         }
         Response::FindCoordinator(body) => {
-            if let Some(coordinator) = body.coordinators.first_mut() {
-                coordinator.node_id = leader;
-                coordinator.host = "cluster".into();
-                coordinator.port = leader;
-            } else {
-                body.node_id = leader;
-                body.host = "cluster".into();
-                body.port = leader;
+            for coordinator in &mut body.coordinators {
+                (coordinator.node_id, coordinator.host, coordinator.port) = (leader, "cluster".into(), leader);
+            }
+            if body.coordinators.is_empty() {
+                (body.node_id, body.host, body.port) = (leader, "cluster".into(), leader);
             }
         }
         Response::ApiVersions(body) => {

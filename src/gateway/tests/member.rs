@@ -24,7 +24,7 @@ use super::world::{BOOTSTRAP_PORT, GATEWAYS, GROUP, TOPIC, World};
 /// A lazily opened connection to the group coordinator.
 pub(super) struct CoordinatorConnection {
     world: Arc<World>,
-    client: Option<Client<DuplexStream>>,
+    pub(super) client: Option<Client<DuplexStream>>,
     pub(super) timeout: Duration,
     /// The gateways to bootstrap from.
     pub(super) gateways: Vec<&'static str>,
@@ -71,7 +71,8 @@ impl CoordinatorConnection {
 pub(super) struct Member {
     world: Arc<World>,
     id: String,
-    release: u64,
+    pub(super) release: u64,
+    pub(super) process_id: String,
     pub(super) epoch: i32,
     /// The owned partitions, each with its assignment epoch.
     pub(super) owned: BTreeMap<i32, i32>,
@@ -87,6 +88,7 @@ impl Member {
             world: Arc::clone(world),
             id: id.to_owned(),
             release: world.release.load(Ordering::Relaxed),
+            process_id: id.to_owned(),
             epoch: 0,
             owned: BTreeMap::new(),
             heartbeats,
@@ -105,12 +107,18 @@ impl Member {
         message!(Topology { subtopologies: vec![subtopology] })
     }
 
-    /// Heartbeats and commits with random pauses, and finally leaves the group or crashes. A deployment ends it early.
+    /// Heartbeats and commits with random pauses, and finally leaves the group or crashes, perhaps in a transaction.
+    /// A deployment ends it early.
     pub(super) async fn run(mut self) {
         let is_transactional = self.world.random_below(2) == 0;
         while !self.world.fault_one_in(15) && self.release == self.world.release.load(Ordering::Relaxed) {
             self.heartbeat().await;
             self.world.pause_up_to(if self.world.fault_one_in(20) { 15_000 } else { 2_000 }).await;
+            if is_transactional && !self.owned.is_empty() && self.world.fault_one_in(10) {
+                self.begin_transaction().await;
+                self.epoch = 0;
+                break;
+            }
             if !self.owned.is_empty() {
                 let code = if is_transactional { self.commit_in_transaction().await } else { self.commit().await };
                 self.world.log(format_args!("{} commits {:?}: {code:?}", self.id, self.owned));
@@ -129,7 +137,7 @@ impl Member {
             group_id: GROUP.into(),
             member_id: self.id.as_str().into(),
             member_epoch: self.epoch,
-            process_id: Some(self.id.as_str().into()),
+            process_id: Some(self.process_id.as_str().into()),
             rebalance_timeout_ms: 10_000,
             topology: (self.epoch == 0).then(|| self.topology()),
             active_tasks: Some(if self.owned.is_empty() { Vec::new() } else { vec![tasks] }),
@@ -188,6 +196,13 @@ impl Member {
     }
 
     async fn commit_in_transaction(&mut self) -> Option<ErrorCode> {
+        let (end, code) = self.begin_transaction().await?;
+        self.commits.send(&end, 5).await?;
+        self.commits.check_code(code)
+    }
+
+    /// Commits offsets in a transaction. Returns the request that ends it, and the commit's error code.
+    pub(super) async fn begin_transaction(&mut self) -> Option<(EndTxnRequest, i16)> {
         let id = self.id.as_str();
         let init =
             message!(InitProducerIdRequest { transactional_id: Some(id.into()), transaction_timeout_ms: 10_000 });
@@ -218,7 +233,6 @@ impl Member {
             producer_epoch: producer.producer_epoch,
             committed: code == 0,
         });
-        self.commits.send(&end, 5).await?;
-        self.commits.check_code(code)
+        Some((end, code))
     }
 }

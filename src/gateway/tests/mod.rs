@@ -4,6 +4,7 @@
 mod checker;
 mod cluster;
 mod member;
+mod native;
 mod process;
 mod scenarios;
 mod sim;

@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::cluster;
 use super::world::{BOOTSTRAP_PORT, World};
-use crate::host::{Host, Listener};
+use crate::host::{Host, Listener, Opening};
 use crate::{Options, Role};
 
 const SETTINGS: &[(&str, &str)] = &[
@@ -125,6 +125,11 @@ impl Host for GatewayProcess {
             Ok((Ipv4Addr::LOCALHOST.into(), ready(Ok(stream)).boxed()))
         });
         ready(Ok((address.port, connections.boxed()))).boxed()
+    }
+
+    fn connect_to_peer(&self, address: String) -> Opening {
+        let stream = self.world.open(&address).map(|stream| Box::new(stream) as Box<dyn Stream>);
+        ready(stream.ok_or(io::ErrorKind::ConnectionRefused.into())).boxed()
     }
 
     fn spawn(&self, mut task: BoxFuture<'static, ()>) {

@@ -31,7 +31,7 @@ async fn setup() -> (Arc<World>, [Arc<GatewayProcess>; 2], Member) {
     (world, [east, west], anna)
 }
 
-async fn heartbeat_until_owning_all_tasks(member: &mut Member) {
+pub(super) async fn heartbeat_until_owning_all_tasks(member: &mut Member) {
     for _ in 0..30 {
         member.heartbeat().await;
         if member.owned.len() == 6 {
@@ -63,7 +63,7 @@ async fn startup_error(world: &Arc<World>) -> String {
 
 #[tokio::test(start_paused = true)]
 async fn failover_is_fast_and_members_keep_their_tasks() {
-    for (is_killed, seconds) in [(false, 1), (true, 11)] {
+    for is_killed in [false, true] {
         let (_world, [east, west], mut anna) = setup().await;
         let before = (anna.epoch, anna.owned.clone());
         let stopped_at = Instant::now();
@@ -73,9 +73,35 @@ async fn failover_is_fast_and_members_keep_their_tasks() {
             east.stop.cancel();
         }
         west.wait_until_active().await;
-        assert!(stopped_at.elapsed() < Duration::from_secs(seconds), "{:?}", stopped_at.elapsed());
+        assert!(stopped_at.elapsed() < Duration::from_secs(1), "{:?}", stopped_at.elapsed());
         assert_eq!([anna.heartbeat().await, anna.heartbeat().await, anna.commit().await], [None, OK, OK]);
         assert_eq!((anna.epoch, anna.owned), before);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn standby_that_has_never_reached_the_holder_leaves_it_the_lease() {
+    let world = World::new(1, true).await;
+    let east = GatewayProcess::start(&world, "east");
+    east.wait_until_active().await;
+    let _behind_firewall = std::mem::take(&mut *world.ports.lock());
+    let west = GatewayProcess::start(&world, "west");
+    sleep(Duration::from_secs(30)).await;
+    assert_eq!((east.is_active(), west.is_active()), (true, false));
+}
+
+#[tokio::test(start_paused = true)]
+async fn dead_members_transaction_is_aborted_unless_its_instance_has_restarted() {
+    for (process_id, fenced) in [("bert", &["anna"][..]), ("anna", &[])] {
+        let (world, _gateways, mut anna) = setup().await;
+        assert_eq!(anna.begin_transaction().await.map(|(_, code)| code), Some(0));
+        drop(anna);
+        let mut bert = Member::new(&world, "bert");
+        bert.process_id = process_id.to_owned();
+        heartbeat_until_owning_all_tasks(&mut bert).await;
+        sleep(Duration::from_millis(500)).await;
+        assert_eq!(admin(&world).await.describe_transaction("anna").await.unwrap().is_ongoing(), fenced.is_empty());
+        assert_eq!(world.checker.lock().fenced, fenced);
     }
 }
 

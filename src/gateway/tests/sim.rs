@@ -43,7 +43,12 @@ async fn inject_fault(world: &Arc<World>, gateways: &mut [Arc<GatewayProcess>; 2
     let kind = world.random_below(7);
     world.log(format_args!("fault {kind} for {}", GATEWAYS[index]));
     match kind {
-        0 => gateway.kill.cancel(),
+        0 => {
+            let was_alone = gateway.is_active() && !gateways[1 - index].is_active();
+            gateway.kill.cancel();
+            sleep(Duration::from_secs(2)).await;
+            world.checker.lock().early_takeover_count += u64::from(was_alone && gateways[1 - index].is_active());
+        }
         1 => gateway.stop.cancel(),
         2 => {
             gateway.freeze();
@@ -176,6 +181,12 @@ fn run(seed: u64, verbose: bool) -> (Checker, Duration) {
 #[test]
 fn offsets_and_groups_stay_consistent_under_gateway_and_upstream_cluster_faults() {
     seeds::for_each(SEEDS, |seed, verbose| run(seed, verbose).1.as_millis().try_into().unwrap());
+}
+
+#[test]
+fn runs_include_early_takeovers_and_aborted_transactions() {
+    assert!((0..SEEDS).any(|seed| run(seed, false).0.early_takeover_count > 0));
+    assert!((0..SEEDS).any(|seed| !run(seed, false).0.fenced.is_empty()));
 }
 
 #[test]

@@ -44,9 +44,14 @@ pub(super) struct World {
 
 impl World {
     pub(super) async fn new(seed: u64, verbose: bool) -> Arc<Self> {
+        Self::with_protocols(seed, verbose, "classic,consumer").await
+    }
+
+    /// `protocols` are the types of groups that the upstream cluster has.
+    pub(super) async fn with_protocols(seed: u64, verbose: bool, protocols: &str) -> Arc<Self> {
         let clock = Clock::simulated(START);
         Arc::new(Self {
-            cluster: Cluster::start(clock.clone(), seed).await,
+            cluster: Cluster::start(clock.clone(), seed, protocols).await,
             clock,
             checker: Mutex::default(),
             ports: Mutex::default(),
@@ -78,9 +83,13 @@ impl World {
 
     /// Connects to a gateway.
     pub(super) fn connect(&self, host: &str, port: impl Into<i32>) -> Option<Client<DuplexStream>> {
+        self.open(&format!("{host}:{}", port.into())).map(Client::over)
+    }
+
+    pub(super) fn open(&self, address: &str) -> Option<DuplexStream> {
         let (near, far) = duplex(64 * 1024);
-        self.ports.lock().get(&format!("{host}:{}", port.into()))?.try_send(far).ok()?;
-        Some(Client::over(near))
+        self.ports.lock().get(address)?.try_send(far).ok()?;
+        Some(near)
     }
 }
 
@@ -98,9 +107,9 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    pub(super) async fn start(clock: Clock, seed: u64) -> Self {
+    pub(super) async fn start(clock: Clock, seed: u64, protocols: &str) -> Self {
         let mut config = Config::default();
-        config.set("group.coordinator.rebalance.protocols", "classic,consumer").unwrap().unwrap();
+        config.set("group.coordinator.rebalance.protocols", protocols).unwrap().unwrap();
         let handlers = Handlers::new(start_in_tasks(config, clock, seed));
         let topic = NewTopic::new(TOPIC).partitions(PARTITIONS);
         handlers.handle(message!(CreateTopicsRequest { topics: vec![creatable_topic(&topic, 7)] }).into(), 7).await;

@@ -14,7 +14,9 @@ use std::sync::Arc;
 use streamkeeper_base::memory::{StateKind, StateShare};
 use streamkeeper_base::stored::Key;
 use streamkeeper_base::stored::versions::Encoded;
-use streamkeeper_base::types::{ErrorCode, Lsn, Offset, ShareMeters, ShareProgress, TimestampMs, TopicPartition};
+use streamkeeper_base::types::{
+    ErrorCode, Lsn, Offset, ShareMeters, ShareProgress, TimestampMs, TopicPartition, TransactionalId,
+};
 use streamkeeper_batch::BatchHeader;
 use streamkeeper_cluster::access::{self, AccessControl};
 use streamkeeper_cluster::partitions::{self, PartitionStates, TxnMarker};
@@ -47,6 +49,8 @@ pub struct Cluster {
     pub partitions: MachineState<PartitionStates>,
     pub(crate) share_partitions: MachineState<SharePartitions>,
     offsets_subscription: Option<offsets_topic::Subscription>,
+    /// Where a gateway takes the transactions of dead members.
+    pub(crate) abandoned: Option<tokio::sync::mpsc::UnboundedSender<TransactionalId>>,
     /// The updates of the logs that the runtime has not taken yet.
     updates: Vec<Update>,
     /// The LSNs of the last images that the runtime has taken.
@@ -109,6 +113,10 @@ impl Extension for Cluster {
             ClusterInput::OffsetsTopic { to, input } => offsets_topic::step_offsets_topic(engine, to, input, step),
             ClusterInput::Remote(input) => remote::step_remote(engine, input, step),
         }
+    }
+
+    fn aborts_elsewhere(&self, id: &TransactionalId) -> bool {
+        self.abandoned.as_ref().is_some_and(|abandoned| abandoned.send(id.clone()).is_ok())
     }
 
     fn read<E: Encoded>(key: Key, value: Option<E>) -> Result<Option<Record>, E::Error> {

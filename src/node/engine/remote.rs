@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use streamkeeper_base::types::{Lsn, TopicId, TopicName};
+use streamkeeper_base::types::{GroupId, Lsn, TopicId, TopicName};
 use streamkeeper_protocol::Response;
 use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
 use streamkeeper_runtime::engine::OutgoingReply;
-use streamkeeper_state::coordinator::remote::GatewayQuery;
+use streamkeeper_state::coordinator::remote::{GatewayNews, GatewayQuery};
 use streamkeeper_state::coordinator::streams::TopicOffsets;
 use streamkeeper_state::metadata::{self, TopicValue};
 use streamkeeper_state::{ReplyTo, RequestContext, coordinator};
@@ -29,6 +29,7 @@ pub enum Input {
     Heartbeat(RequestContext<StreamsGroupHeartbeatRequest>, TopicOffsets),
     /// A read-only query about groups.
     Query(ReplyTo, GatewayQuery),
+    News(GroupId, GatewayNews),
     /// Commits an empty journal entry and replies once it is durable. The reply proves that this runtime still owned
     /// the journal when the input was submitted.
     ConfirmOwnership(ReplyTo),
@@ -39,6 +40,12 @@ pub(super) fn step_remote(engine: &mut Engine, input: Input, step: &mut Step) {
         Input::Topics(changes) => update_topics(engine, changes),
         Input::Heartbeat(context, offsets) => remote_heartbeat(engine, context, &offsets, step),
         Input::Query(to, query) => remote_query(engine, to, &query, step),
+        Input::News(group, news) => {
+            let groups = &mut engine.coordinator;
+            let (records, mut items) = (groups.hard.on_news(&mut groups.soft, &engine.env, &group, news), Vec::new());
+            engine.add_group_records(&records, &mut items);
+            engine.finish(items, Lsn(0), Vec::new(), Reply::Done, step);
+        }
         Input::ConfirmOwnership(to) => {
             engine.last_lsn = engine.last_lsn.next();
             step.entry = Some(Entry { lsn: engine.last_lsn, items: Vec::new() });
@@ -48,7 +55,7 @@ pub(super) fn step_remote(engine: &mut Engine, input: Input, step: &mut Step) {
 }
 
 fn remote_query(engine: &mut Engine, to: ReplyTo, query: &GatewayQuery, step: &mut Step) {
-    let result = engine.query(to, step, |machine, _, env, _| machine.query(env, query));
+    let result = engine.query(to, step, |machine, soft, env, _| machine.query(soft, env, query));
     let Some((value, required_lsn)) = result else { return };
     engine.finish(
         Vec::new(),

@@ -6,7 +6,7 @@ use std::ops::Range;
 use streamkeeper_base::memory::{StateKind, StateShare};
 use streamkeeper_base::stored::Key;
 use streamkeeper_base::stored::versions::Encoded;
-use streamkeeper_base::types::{Lsn, ShareMeters, ShareProgress, TimestampMs, TopicPartition};
+use streamkeeper_base::types::{Lsn, ShareMeters, ShareProgress, TimestampMs, TopicPartition, TransactionalId};
 use streamkeeper_state::coordinator::streams::LocalLogs;
 use streamkeeper_state::coordinator::{self, Coordinator};
 use streamkeeper_state::transactions::TransactionCoordinator;
@@ -53,6 +53,11 @@ pub trait Extension: Debug + Default + Send + 'static {
 
     fn pop_due(&mut self, now: TimestampMs) -> Option<Self::Input> {
         None
+    }
+
+    /// Passes a dead member's transaction on if another cluster coordinates it, and returns whether that is so.
+    fn aborts_elsewhere(&self, id: &TransactionalId) -> bool {
+        false
     }
 
     /// The input that resumes work that a restart has interrupted.

@@ -395,7 +395,9 @@ impl<X: Extension> Engine<X> {
                 coordinator::Effect::InitializeShareState { .. } | coordinator::Effect::DeleteShareState { .. } => {}
                 coordinator::Effect::ComputeAssignment(task) => step.assignments.push(*task),
                 coordinator::Effect::AbortTransaction { id, started_by } => {
-                    step.next.push(Input::Transactions(transactions::Input::Abandoned { id, started_by }));
+                    if !self.extension.aborts_elsewhere(&id) {
+                        step.next.push(Input::Transactions(transactions::Input::Abandoned { id, started_by }));
+                    }
                 }
                 coordinator::Effect::LogTopologyChange { group, change } => {
                     events::groups::log_topology_change(&mut step.events, &group, &change);

@@ -1,16 +1,16 @@
-//! The coordinator's interface to the gateway, whose groups keep their offsets in another cluster. Nothing here writes
-//! a record.
+//! The coordinator's interface to the gateway, whose groups keep their offsets in another cluster.
 
 use std::collections::BTreeSet;
 
-use streamkeeper_base::types::{ErrorCode, GroupId, Lsn, TopicName};
+use streamkeeper_base::types::{ErrorCode, GroupId, Lsn, TopicName, TransactionalId};
 use streamkeeper_protocol::StrBytes;
 use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
+use streamkeeper_protocol::messages::streams_group_heartbeat_request::Topology;
 
 use super::members::offset_rules::Committer;
 use super::streams::{required_topics, timers};
-use super::{Coordinator, Soft};
-use crate::{Decision, Env};
+use super::{Coordinator, Record, Soft, members};
+use crate::{ConnectionId, Decision, Env};
 
 /// A query from the gateway.
 #[derive(Debug)]
@@ -25,6 +25,19 @@ pub enum GatewayQuery {
     ValidateCommit(CommitAttempt),
     /// Validates an offset fetch.
     ValidateFetch { group: StrBytes, member: Option<StrBytes>, epoch: i32 },
+    /// Validates that no connected member runs in the process that Kafka Streams has named this transactional id after.
+    ValidateAbort(TransactionalId),
+}
+
+/// Something that the gateway has found out about a group.
+#[derive(Debug)]
+pub enum GatewayNews {
+    /// A member commits offsets with this producer.
+    Producer { member: StrBytes, transactional_id: StrBytes, connection: ConnectionId },
+    /// The application has last run as a streams group of the other cluster, with this topology.
+    RanNatively(Topology),
+    /// The group has other members in the other cluster.
+    Taken,
 }
 
 /// The fields of an offset commit that validation needs.
@@ -70,7 +83,7 @@ impl Coordinator {
     /// Returns the reply and the LSN that must be durable before the reply is sent. Only validation results reach
     /// clients and need to wait. The other replies only route requests and have LSN 0, so that requests for groups in
     /// the other cluster do not wait for the journal.
-    pub fn query(&self, env: &Env, query: &GatewayQuery) -> (GatewayReply, Lsn) {
+    pub fn query(&self, soft: &Soft, env: &Env, query: &GatewayQuery) -> (GatewayReply, Lsn) {
         match query {
             GatewayQuery::Statuses(ids) => {
                 let statuses = ids.iter().map(|id| self.group_status(id)).collect();
@@ -89,7 +102,42 @@ impl Coordinator {
                 let result = self.validate_remote_fetch(group, member.as_deref(), *epoch);
                 (GatewayReply::Validation(result), self.lsn_of(group))
             }
+            GatewayQuery::ValidateAbort(id) => {
+                let mut groups = self.groups.iter().filter_map(|(id, group)| Some((id, group.kind.as_streams()?)));
+                let has_restarted = groups.any(|(group_id, group)| {
+                    let mut of_process = group.members.iter().filter(|(_, it)| id.contains(it.process_id.as_str()));
+                    of_process.any(|(member_id, _)| !soft.presence.is_disconnected(group_id, member_id))
+                });
+                (GatewayReply::Validation(if has_restarted { Err(ErrorCode::NonEmptyGroup) } else { Ok(()) }), Lsn(0))
+            }
         }
+    }
+
+    /// Returns the records that follow from the news.
+    pub fn on_news(&self, soft: &mut Soft, env: &Env, id: &GroupId, news: GatewayNews) -> Vec<Record> {
+        let group = self.streams_group(id);
+        match news {
+            GatewayNews::Producer { member, transactional_id, connection } => {
+                soft.presence.on_transactional_commit((id.clone(), (&*member).into()), &transactional_id, connection);
+            }
+            GatewayNews::RanNatively(topology) if group.is_none_or(|group| group.is_empty()) => {
+                timers::clear_group(soft, id);
+                let mut records = Self::import_topology(env, id, &topology, true);
+                // A group that returns keeps its epochs.
+                records.retain(|record| {
+                    group.is_none()
+                        || matches!(record, Record::StreamsGroupTopology { .. } | Record::StreamsGroupLineage { .. })
+                });
+                return records;
+            }
+            GatewayNews::RanNatively(_) => {}
+            GatewayNews::Taken => {
+                for member_id in group.iter().flat_map(|group| group.members.keys()) {
+                    soft.timers.set(members::timers::session(id, member_id), env.now);
+                }
+            }
+        }
+        Vec::new()
     }
 
     fn validate_remote_commit(&self, commit: &CommitAttempt) -> Result<(), ErrorCode> {

@@ -17,10 +17,6 @@ pub fn startup_error(command: &mut Command) -> String {
 #[test]
 fn invalid_configuration_fails_startup_with_a_clear_error() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let with_streams = Launcher::on(&dir.path().join("whole")).start();
-    let expected = "streamkeeper: the upstream cluster already supports streams groups; connect the applications to it, without a gateway\n";
-    assert_eq!(startup_error(&mut command("any", with_streams.bootstrap(), 0)), expected);
-
     let start =
         Launcher::on(&dir.path().join("without")).argument("--dev").argument(format!("--override={NO_STREAMS_GROUPS}"));
     let cluster =

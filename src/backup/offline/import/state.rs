@@ -12,10 +12,10 @@ use streamkeeper_node::segment_settings::segment_settings;
 use streamkeeper_node::{Cluster, Engine, Input, Reply, Unavailable, persist};
 use streamkeeper_platform::clock::Clock;
 use streamkeeper_protocol::Response;
+use streamkeeper_protocol::messages::streams_group_heartbeat_request::Topology;
 use streamkeeper_runtime::checkpoint::dirty::DirtyState;
 use streamkeeper_runtime::engine::Identity;
 use streamkeeper_state::coordinator::Coordinator;
-use streamkeeper_state::coordinator::streams::records::StreamsGroupTopologyValue;
 use streamkeeper_state::{Env, ReplyTo, RequestContext};
 use streamkeeper_storage::journal::Entry;
 use streamkeeper_storage::store::{Change, DataDir, StoreBuilder, StoreError};
@@ -64,7 +64,7 @@ impl NewState {
         }
     }
 
-    pub fn import_topology(&mut self, group_id: &GroupId, topology: StreamsGroupTopologyValue, is_reset: bool) {
+    pub fn import_topology(&mut self, group_id: &GroupId, topology: &Topology, is_reset: bool) {
         let (mut items, mut step) = Default::default();
         let records = Coordinator::import_topology(&self.engine.env, group_id, topology, is_reset);
         self.engine.add_group_records(&records, &mut items);

@@ -9,6 +9,7 @@ use std::hash::Hash;
 use streamkeeper_base::config::TopologyUpdates;
 use streamkeeper_base::types::{ErrorCode, GroupId, ProcessId, TimestampMs, TopicName, TopicPartition};
 use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
+use streamkeeper_protocol::messages::streams_group_heartbeat_request::Topology;
 
 use super::assignor::is_known_offset;
 use super::logs::LocalLogs;
@@ -241,13 +242,8 @@ impl Coordinator {
 
     /// The records that give a group with imported offsets its topology. A changelog that was not copied is lost,
     /// unless the application was reset.
-    pub fn import_topology(
-        env: &Env,
-        group_id: &GroupId,
-        mut topology: StreamsGroupTopologyValue,
-        is_reset: bool,
-    ) -> Vec<Record> {
-        topology.subtopologies.sort_by(|left, right| left.subtopology_id.cmp(&right.subtopology_id));
+    pub fn import_topology(env: &Env, group_id: &GroupId, topology: &Topology, is_reset: bool) -> Vec<Record> {
+        let Ok(topology) = topology::from_wire(topology) else { return Vec::new() };
         let missing = topology.own_changelogs().filter(|topic| !is_reset && env.image.topic(&topic.name).is_none());
         let emptied_topics = missing.map(|topic| topic.name.clone()).collect();
         let metadata = StreamsGroupMetadataValue::default();
