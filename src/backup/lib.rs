@@ -1,5 +1,6 @@
 //! Backups of a running broker: takes them to a directory or a tar stream, verifies them, and restores a whole data
-//! directory. [`undo`] restores one topic or group into a running broker, and [`import`] copies a running Kafka.
+//! directory. [`undo`] restores one topic or group into a running broker, [`import`] copies a running Kafka, and
+//! [`export`] copies a running broker to a cluster.
 //! `migrations/backups.md` specifies the format. [`offline`] has the commands for a stopped broker's data directory.
 //!
 //! A backup consists of the exported KV store, the segment files and a [`Manifest`], which lists the files with their
@@ -17,10 +18,12 @@
 
 mod add;
 mod archive;
+mod catalog;
 pub mod console;
 mod contents;
 mod directory;
 mod dump;
+pub mod export;
 mod finish;
 mod history;
 pub mod import;
@@ -34,6 +37,7 @@ mod records;
 mod repair;
 mod restore;
 mod salvage;
+mod scan;
 mod scrub;
 mod source;
 mod stored;
@@ -131,6 +135,13 @@ pub struct Summary {
     pub copied_bytes: u64,
     /// The number of corrupt files that were found, on the broker or in the earlier backups.
     pub corrupt_files: usize,
+}
+
+/// What a run of an import or an export has copied.
+#[derive(Clone, Copy, Debug, Default, serde::Serialize)]
+pub struct Copied {
+    pub records: u64,
+    pub bytes: u64,
 }
 
 pub fn rejected(reason: &impl ToString) -> BackupError {

@@ -14,6 +14,7 @@ mod check_topology;
 mod copy_schemas;
 mod demo;
 mod explain;
+mod export;
 mod gateway;
 mod health;
 mod help;
@@ -92,6 +93,12 @@ enum Command {
     /// It only reads the source. Repeat the command to copy what is new. Exit codes: 0 if the copy is complete, 3 if the
     /// copy is usable but the source is still in use or partly offline, 1 for a failure, and 2 for a usage error.
     Import(import::ImportArguments),
+    /// Copy a running broker to a Kafka cluster: topics, committed records, groups' translated offsets and ACLs.
+    ///
+    /// It only reads the source. Repeat the command to copy what is new, and start no client on the target before it exits
+    /// with 0. Exit codes: 0 if the copy is complete, 3 if the source is still in use, 1 for a failure, and 2 for a usage
+    /// error.
+    Export(export::ExportArguments),
     #[command(flatten)]
     Offline(offline::OfflineCommand),
     /// Repeat a test suite with faults, request by request, and name those that break it.
@@ -161,6 +168,7 @@ fn run() -> ExitCode {
         Command::Health(arguments) => exit_code(health::run(arguments)),
         Command::Backup(arguments) => exit_code(backup::run(&arguments)),
         Command::Import(arguments) => import::run(&arguments).unwrap_or_else(|error| fail(&error)),
+        Command::Export(arguments) => export::run(&arguments).unwrap_or_else(|error| fail(&error)),
         Command::Offline(command) => exit_code(offline::run(&command)),
         Command::Chaos(arguments) => chaos::run(&arguments).unwrap_or_else(|error| fail(&error)),
         Command::Supervise(arguments) => exit_code(supervise::run(arguments)),

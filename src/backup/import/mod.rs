@@ -2,7 +2,6 @@
 //!
 //! It only reads the source. It lists the source before and after the copy, and the copy is complete if the two agree.
 
-mod catalog;
 mod records;
 mod state;
 
@@ -16,10 +15,9 @@ use streamkeeper_client::admin::Admin;
 use streamkeeper_platform::clock::Clock;
 use streamkeeper_platform::progress;
 
-use self::catalog::Catalog;
-pub use self::records::Copied;
+use crate::catalog::{self, Catalog};
 use crate::offline::{CopiedLog, Import, OfflineError};
-use crate::{BackupError, rejected};
+use crate::{BackupError, Copied, rejected};
 
 /// The result of a run. The directory is usable.
 #[derive(Debug, Serialize)]
@@ -45,24 +43,17 @@ pub async fn import(
 ) -> Result<Imported, BackupError> {
     let began_at = Clock::system().wall();
     let mut catalog = Catalog::read(admin, topics).await?;
-    let is_known = |name: &&String| catalog.topics.contains_key(*name) || catalog.deleted.contains(*name);
-    if let Some(missing) = topics.iter().find(|name| !is_known(name)) {
-        return Err(rejected(&format!("the source has no topic {missing} that this user may copy")));
-    }
+    catalog.check_selection(topics)?;
     let retention = catalog::read_retention(admin).await?;
     let (state, mut omissions) = state::build(&catalog, config)?;
-    let note =
-        |name| format!("topic {name}, which the source's brokers use themselves; to copy it, name it with --topic");
-    omissions.extend(catalog.left_out.iter().map(note));
-    omissions.extend(catalog::uncopied_access(admin).await);
-    omissions.push("the broker's own settings, such as listeners, PLAIN passwords and the authorizer".to_owned());
+    omissions.extend(catalog.omissions(admin).await);
 
     let oldest = oldest_continuable(&catalog, config, began_at);
     let keeps = |partition: types::TopicPartition, log: &CopiedLog| {
         oldest.get(&partition.topic_id).is_some_and(|oldest| log.caught_up_at >= *oldest)
     };
     let mut import = Import::open(dir, (catalog.cluster_id.clone(), began_at), state, keeps)?;
-    let copied = records::copy(admin, &catalog, &mut import, &progress::offsets("copying")).await;
+    let copied = records::copy(admin, &catalog, &mut import, progress::offsets("copying")).await;
     if copied.is_err() {
         // The error that ended the copy matters more, and the previous checkpoint remains.
         let _ = import.checkpoint();

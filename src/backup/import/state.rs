@@ -1,9 +1,6 @@
 //! Turns a [`Catalog`] into the requests that create its topics, offsets, topologies, configs and ACLs.
 
-use std::collections::BTreeMap;
-
 use streamkeeper_base::config::{Config, NewTopic, TopicConfig};
-use streamkeeper_base::types::printable::{pluralize, printable};
 use streamkeeper_base::types::{CollectMap, ErrorCode};
 use streamkeeper_client::admin::{
     AclEntry, CommittedOffset, ConfigResourceType, GroupType, ResourcePattern, TopicPartition, acl_creation,
@@ -23,7 +20,7 @@ use streamkeeper_protocol::messages::{
 use streamkeeper_protocol::{Response, StrBytes, message};
 use streamkeeper_state::{coordinator, metadata};
 
-use super::catalog::{Catalog, Configs, Topic};
+use crate::catalog::{Catalog, Configs, Topic, Unsupported};
 use crate::offline::NewState;
 use crate::{BackupError, rejected};
 
@@ -33,8 +30,7 @@ pub(super) fn build(catalog: &Catalog, config: &Config) -> Result<(NewState, Vec
     "StandardAuthorizer".clone_into(&mut with_authorizer.authorizer_class_name);
     let ids = catalog.topics.iter().map(|(name, topic)| (name.as_str().into(), topic.id)).collect_map();
     let mut state = NewState::new(with_authorizer, catalog.cluster_id.clone(), ids);
-    // The owners of each config that this broker rejects.
-    let mut unsupported: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    let mut unsupported = Unsupported::default();
 
     for (name, topic) in &catalog.topics {
         let mut configs = topic.configs.clone();
@@ -43,7 +39,7 @@ pub(super) fn build(catalog: &Catalog, config: &Config) -> Result<(NewState, Vec
                 TopicConfig::validate(config, &Configs::new(), &Configs::from([(key.clone(), value.clone())])).is_err()
             };
             for (key, value) in configs.extract_if(.., is_rejected) {
-                unsupported.entry(format!("{key}={value}")).or_default().push(format!("topic {name}"));
+                unsupported.add(&key, &value, format!("topic {name}"));
             }
         }
         create_topic(&mut state, name, topic, configs).map_err(cannot_copy("topic", name))?;
@@ -51,7 +47,7 @@ pub(super) fn build(catalog: &Catalog, config: &Config) -> Result<(NewState, Vec
     for (id, configs) in &catalog.group_configs {
         for (key, value) in configs {
             if set_group_config(&mut state, id, key, value).is_err() {
-                unsupported.entry(format!("{key}={value}")).or_default().push(format!("group {id}"));
+                unsupported.add(key, value, format!("group {id}"));
             }
         }
     }
@@ -74,15 +70,7 @@ pub(super) fn build(catalog: &Catalog, config: &Config) -> Result<(NewState, Vec
         create_acl(&mut state, resource, entry).map_err(cannot_copy("an ACL on", &resource.name))?;
     }
 
-    let notes = unsupported.into_iter().map(|(setting, owners)| {
-        let others =
-            if owners.len() > 1 { format!(" and {}", pluralize(owners.len() - 1, "other")) } else { String::new() };
-        printable(&format!(
-            "{setting} of {}{others}, which this broker does not support",
-            owners.first().map_or("", |it| it)
-        ))
-    });
-    Ok((state, notes.collect()))
+    Ok((state, unsupported.notes("which this broker does not support").collect()))
 }
 
 /// Why a request has failed.

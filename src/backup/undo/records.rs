@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use streamkeeper_base::types::{Offset, ProducerEpoch, ProducerId};
-use streamkeeper_batch::{Attributes, BatchError, BatchHeader, Compression, add_to_sequence, assemble};
+use streamkeeper_batch::{BatchError, BatchHeader, Compression, add_to_sequence};
 use streamkeeper_client::admin::{Admin, TopicPartition, all};
-use streamkeeper_client::records::Record;
+use streamkeeper_client::records::{Record, as_produced};
 
 use super::Backup;
 use super::batches::{GROWTH_DIVISOR, build, encode};
@@ -101,23 +101,14 @@ impl Writer {
     async fn append(&mut self, admin: &mut Admin, batches: Vec<Vec<u8>>) -> Result<bool, BackupError> {
         for batch in batches {
             let stored = BatchHeader::parse(&batch)?;
-            let header = BatchHeader {
-                base_offset: Offset(0),
-                leader_epoch: -1,
-                attributes: Attributes(0).with_compression(stored.attributes.compression()?),
-                producer_id: self.producer.0,
-                producer_epoch: self.producer.1,
-                base_sequence: self.sequence,
-                ..stored
-            };
-            let batch = assemble(&header, stored.payload(&batch)?)?.freeze();
+            let batch = as_produced(&batch, self.producer, self.sequence)?;
             let appended = all(admin.append(BTreeMap::from([(self.partition.clone(), batch)])).await?)?;
             // A retried batch may be acknowledged without its offset.
             if appended.into_values().any(|offset| offset >= 0 && offset != self.offset) {
                 return Ok(false);
             }
-            self.offset += i64::from(header.record_count);
-            self.sequence = add_to_sequence(self.sequence, header.record_count);
+            self.offset += i64::from(stored.record_count);
+            self.sequence = add_to_sequence(self.sequence, stored.record_count);
         }
         Ok(true)
     }

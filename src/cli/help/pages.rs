@@ -65,6 +65,10 @@ const BACKUPS: &[CommandSpec] = &[
         ("Copy the Kafka on this host, or what is new since the last run", "new-data"),
         ("Give a test broker the records of one topic", "test-data --topic orders"),
     ]),
+    page("export", "Copy a running broker to a Kafka cluster").examples(&[
+        ("Copy the broker on this host, or what is new since the last run", "--target-bootstrap-server kafka-1:9092"),
+        ("Copy one topic and its groups' offsets", "--target-bootstrap-server kafka-1:9092 --topic orders"),
+    ]),
     page("copy-schemas", "Copy a schema registry with its ids")
         .examples(&[("Preview a copy", "http://localhost:18081 http://localhost:8081 --dry-run")]),
 ];

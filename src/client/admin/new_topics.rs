@@ -5,12 +5,14 @@ use std::sync::OnceLock;
 
 use streamkeeper_base::config::NewTopic;
 use streamkeeper_base::types::{CollectMap, TopicId};
+use streamkeeper_protocol::config_ids::resource::TOPIC;
 use streamkeeper_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use streamkeeper_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use streamkeeper_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use streamkeeper_protocol::messages::metadata_request::MetadataRequestTopic;
 use streamkeeper_protocol::messages::{
-    CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse, MetadataRequest,
-    MetadataResponse,
+    CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse,
+    DescribeConfigsRequest, DescribeConfigsResponse, MetadataRequest, MetadataResponse,
 };
 use streamkeeper_protocol::{Exchange, message, topic_id};
 
@@ -57,6 +59,36 @@ impl Admin {
         for node_id in self.cluster.nodes().keys().copied().collect::<Vec<_>>() {
             // A broker that cannot be reached serves no stale metadata either.
             while self.cluster.send(Some(node_id), i16::MAX, |_| request.clone()).await.is_ok_and(|it| !has_topic(it)) {
+                retries.wait(Some(AdminError::NotAnswered(Subject::Topic(name.to_owned())))).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until every broker reports these configs of a topic, and at least this partition count.
+    #[doc(hidden)]
+    pub async fn await_topic_change(&mut self, topic: &NewTopic) -> Result<(), AdminError> {
+        let name = topic.name.as_str();
+        let topics = Some(vec![message!(MetadataRequestTopic { name: Some(name.into()) })]);
+        let metadata = message!(MetadataRequest { topics: topics, allow_auto_topic_creation: false });
+        let count = topic.partition_count.and_then(|count| usize::try_from(count).ok()).unwrap_or(0);
+        let lacks_partitions =
+            |response: MetadataResponse| response.topics.iter().any(|it| it.partitions.len() < count);
+        let resource = message!(DescribeConfigsResource {
+            resource_type: TOPIC,
+            resource_name: name.into(),
+            configuration_keys: None
+        });
+        let configs = message!(DescribeConfigsRequest { resources: vec![resource] });
+        let lacks_configs = |response: DescribeConfigsResponse| {
+            let mut entries = response.results.iter().flat_map(|result| &result.configs);
+            entries.any(|it| topic.configs.get(&*it.name).is_some_and(|value| it.value.as_deref() != Some(value)))
+        };
+        let mut retries = self.cluster.begin_call();
+        for node_id in self.cluster.nodes().keys().copied().map(Some).collect::<Vec<_>>() {
+            while self.cluster.send(node_id, i16::MAX, |_| metadata.clone()).await.is_ok_and(lacks_partitions)
+                || self.cluster.send(node_id, i16::MAX, |_| configs.clone()).await.is_ok_and(lacks_configs)
+            {
                 retries.wait(Some(AdminError::NotAnswered(Subject::Topic(name.to_owned())))).await?;
             }
         }

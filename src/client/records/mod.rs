@@ -14,7 +14,7 @@ use bytes::Bytes;
 pub use self::batch_filter::BatchFilter;
 pub use self::member::{HeartbeatOutcome, Member, Subscription};
 pub use self::partitioner::partition_of;
-pub use self::producer::{FlushError, Producer};
+pub use self::producer::{FlushError, Producer, as_produced};
 pub use self::reader::{
     BATCH_BYTES_MAX, FetchedRecord, ReadError, RecordReader, Visit, earliest_and_latest_offsets, replaced_topics,
 };

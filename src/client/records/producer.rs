@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
-use streamkeeper_base::types::{ErrorCode, ProducerEpoch, ProducerId};
-use streamkeeper_batch::{BatchBuilder, BatchError, Compression, NewRecord, add_to_sequence};
+use streamkeeper_base::types::{ErrorCode, Offset, ProducerEpoch, ProducerId};
+use streamkeeper_batch::{
+    Attributes, BatchBuilder, BatchError, BatchHeader, Compression, NewRecord, add_to_sequence, assemble,
+};
 
 use super::Record;
 use super::partitioner::partition_of;
@@ -67,6 +69,27 @@ struct Batch {
     /// The records with their numbers.
     records: Vec<(u64, Record)>,
     bytes: usize,
+}
+
+/// Gives a stored batch the header of this producer, outside any transaction. The payload stays compressed.
+///
+/// The batch must have a record at each of its offsets.
+pub fn as_produced(
+    batch: &[u8],
+    (producer_id, producer_epoch): (ProducerId, ProducerEpoch),
+    base_sequence: i32,
+) -> Result<Bytes, BatchError> {
+    let stored = BatchHeader::parse(batch)?;
+    let header = BatchHeader {
+        base_offset: Offset(0),
+        leader_epoch: -1,
+        attributes: Attributes(0).with_compression(stored.attributes.compression()?),
+        producer_id,
+        producer_epoch,
+        base_sequence,
+        ..stored
+    };
+    Ok(assemble(&header, stored.payload(batch)?)?.freeze())
 }
 
 impl Record {

@@ -62,7 +62,7 @@ fn import_command(source: &Process, target: &Path, options: &[&str]) -> Command 
     command
 }
 
-fn tool(server: &Process, line: &str) -> String {
+pub(super) fn tool(server: &Process, line: &str) -> String {
     let output = streamkeeper().args(line.split(' ')).args(["-b", server.bootstrap()]).output();
     let output = output.expect("the binary starts");
     assert!(output.status.success(), "{line}: {output:?}");

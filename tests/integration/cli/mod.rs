@@ -16,6 +16,7 @@ mod demo;
 mod diagnoses;
 mod events;
 mod explain;
+mod export;
 mod faults;
 #[cfg(unix)]
 mod history;

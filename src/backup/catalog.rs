@@ -1,4 +1,4 @@
-//! Everything that an import reads from its source, except for the records.
+//! Everything that an import or an export reads from its source, except for the records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,14 +19,17 @@ use crate::{BackupError, rejected};
 const SOURCE_GROUP: i8 = 8;
 /// Only a principal that may describe all topics may describe this one.
 const ANY_TOPIC: &str = "streamkeeper-import-checks-access";
+/// Followed by the id of the source cluster.
+pub(super) const EXPORT_JOURNAL_PREFIX: &str = "__streamkeeper-export-";
 /// The prefixes of the topics that brokers, or their operators' monitoring, write for themselves without calling them
 /// internal. They do not stop when the clients do, and mean nothing to another broker.
-const BROKER_TOPICS: [&str; 14] = [
+const BROKER_TOPICS: [&str; 15] = [
     "__CruiseControl",
     "__KafkaCruiseControl",
     "__amazon_msk_canary",
     "__redpanda.",
     "__remote_log_metadata",
+    EXPORT_JOURNAL_PREFIX,
     "__strimzi",
     "_confluent-link-metadata",
     "_confluent-metrics",
@@ -44,7 +47,7 @@ pub(super) struct Catalog {
     pub(super) cluster_id: ClusterId,
     pub(super) topics: BTreeMap<String, Topic>,
     /// The source's [`BROKER_TOPICS`], if no topics are selected.
-    pub(super) left_out: BTreeSet<String>,
+    left_out: BTreeSet<String>,
     /// The topics that were listed, and were gone when they were read.
     pub(super) deleted: BTreeSet<String>,
     /// The partitions of internal topics that have no leader. Kafka omits their groups and transactions without an error.
@@ -63,6 +66,8 @@ pub(super) struct Topic {
     pub(super) partition_count: usize,
     /// The configs that the topic or its broker sets, and those whose default differs from ours.
     pub(super) configs: Configs,
+    /// All configs, including the defaults.
+    pub(super) effective: Configs,
 }
 
 #[derive(Clone, Copy)]
@@ -129,6 +134,28 @@ impl Catalog {
         })
     }
 
+    /// Fails if one of the `selected` topics was never listed.
+    pub(super) fn check_selection(&self, selected: &[String]) -> Result<(), BackupError> {
+        match selected.iter().find(|name| !self.topics.contains_key(*name) && !self.deleted.contains(*name)) {
+            Some(missing) => Err(rejected(&format!("the source has no topic {missing} that this user may copy"))),
+            None => Ok(()),
+        }
+    }
+
+    /// Names what the source has, and no copy gets.
+    pub(super) async fn omissions(&self, admin: &mut Admin) -> Vec<String> {
+        let note =
+            |name| format!("topic {name}, which the source's brokers use themselves; to copy it, name it with --topic");
+        let mut omissions: Vec<_> = self.left_out.iter().map(note).collect();
+        omissions.extend(uncopied_access(admin).await);
+        omissions.push("the broker's own settings, such as listeners, PLAIN passwords and the authorizer".to_owned());
+        omissions
+    }
+
+    pub(super) fn topic_ids(&self) -> BTreeMap<String, TopicId> {
+        self.topics.iter().map(|(name, topic)| (name.clone(), topic.id)).collect_map()
+    }
+
     /// What keeps a copy of this catalog from being complete, now that the source has the `later` one.
     pub(super) fn differences(&self, later: &Self) -> Vec<String> {
         let mut differences = Vec::new();
@@ -183,7 +210,7 @@ async fn check_topic_access(
     Ok(())
 }
 
-type Described = BTreeMap<String, TopicDescription>;
+pub(super) type Described = BTreeMap<String, TopicDescription>;
 
 fn offline_partitions(topics: &Described) -> BTreeSet<String> {
     let mut offline = BTreeSet::new();
@@ -198,7 +225,7 @@ fn offline_partitions(topics: &Described) -> BTreeSet<String> {
 fn select_topics(topics: &mut Described, selected: &[String]) -> Result<BTreeSet<String>, BackupError> {
     topics.retain(|name, topic| !topic.is_internal && (selected.is_empty() || selected.contains(name)));
     if topics.values().any(|topic| topic.topic_id == TopicId::ZERO) {
-        return Err(rejected(&"the source's topics have no ids; an import needs Kafka 3.0 or later"));
+        return Err(rejected(&"the source's topics have no ids; it must be Kafka 3.0 or later"));
     }
     let is_left_out = |name: &String| selected.is_empty() && BROKER_TOPICS.iter().any(|it| name.starts_with(it));
     Ok(topics.extract_if(.., |name, _| is_left_out(name)).map(|(name, _)| name).collect())
@@ -223,9 +250,10 @@ async fn read_topics(
     let topics = described.iter().filter(|(name, _)| !deleted.contains(*name)).map(|(name, topic)| {
         let values =
             entries.remove(name).into_iter().flatten().filter_map(|it| Some((it.name, it.value?, it.is_default)));
+        let effective = values.clone().map(|(key, value, _)| (key, value)).collect_map();
         let needed = values.filter(|(key, value, is_default)| !is_default || differs_from_default(&broker, key, value));
         let configs = needed.map(|(key, value, _)| (key, value)).collect_map();
-        (name.clone(), Topic { id: topic.topic_id, partition_count: topic.partitions.len(), configs })
+        (name.clone(), Topic { id: topic.topic_id, partition_count: topic.partitions.len(), configs, effective })
     });
     Ok(topics.collect_map())
 }
@@ -236,7 +264,7 @@ fn differs_from_default(broker: &Config, key: &str, value: &str) -> bool {
         != TopicConfig::effective(broker, &Configs::new(), [])
 }
 
-async fn read_logs(
+pub(super) async fn read_logs(
     admin: &mut Admin,
     described: &Described,
     deleted: &mut BTreeSet<String>,
@@ -345,8 +373,26 @@ pub(super) async fn read_retention(admin: &mut Admin) -> Result<Configs, AdminEr
     Ok(kept)
 }
 
-/// Names the source's users and quotas, which the import does not copy.
-pub(super) async fn uncopied_access(admin: &mut Admin) -> Vec<String> {
+/// The owners of each config that the target rejects.
+#[derive(Default)]
+pub(super) struct Unsupported(BTreeMap<String, Vec<String>>);
+
+impl Unsupported {
+    pub(super) fn add(&mut self, key: &str, value: &str, owner: String) {
+        self.0.entry(format!("{key}={value}")).or_default().push(owner);
+    }
+
+    pub(super) fn notes(self, reason: &str) -> impl Iterator<Item = String> {
+        self.0.into_iter().map(move |(setting, owners)| {
+            let others =
+                if owners.len() > 1 { format!(" and {}", pluralize(owners.len() - 1, "other")) } else { String::new() };
+            printable(&format!("{setting} of {}{others}, {reason}", owners.first().map_or("", |it| it)))
+        })
+    }
+}
+
+/// Names the source's users and quotas.
+async fn uncopied_access(admin: &mut Admin) -> Vec<String> {
     let mut notes = Vec::new();
     match admin.describe_credentials(None).await {
         Ok(users) if users.is_empty() => {}
