@@ -1,20 +1,22 @@
 //! Follows `docs/migration.md`: an exactly-once Kafka Streams application moves to Apache Kafka with its state. The
-//! test runs the page's own configuration and commands, and changes only the addresses and the topic names. The same
+//! test runs the page's own commands, and changes only the addresses. The same
 //! application also moves from Apache Kafka with `streamkeeper import`.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use serde_json::json;
+use streamkeeper::client::{Admin, AdminOptions};
 
 use crate::polling::wait_until;
 use crate::ports::claim_ports;
 use crate::streams::JavaProcess;
 use crate::support::kafka::{connect, delete_prefix};
 use crate::support::{Launcher, http};
-use crate::toolchains::{java, kafka, mirror_maker, python};
+use crate::toolchains::{java, kafka, python};
 
 const INPUT: &str = "in-word-count";
 const OUTPUT: &str = "out-word-count";
@@ -34,13 +36,12 @@ struct Migration<'a> {
 }
 
 impl Migration<'_> {
-    /// Returns the first code block in this language after a heading of the guide.
-    fn block(&self, heading: &str, language: &str) -> String {
+    /// Returns the first shell block after a heading of the guide.
+    fn block(&self, heading: &str) -> String {
         let (_, section) = include_str!("../../docs/migration.md").split_once(heading).expect("the heading exists");
-        let (_, rest) = section.split_once(&format!("```{language}\n")).expect("the block exists");
+        let (_, rest) = section.split_once("```sh\n").expect("the block exists");
         let (block, _) = rest.split_once("```").expect("the block ends");
-        let block = block.replace("localhost:9092", self.source).replace("kafka-1:9092", self.target);
-        block.replace("word-count-input", INPUT).replace("word-count-output", OUTPUT)
+        block.replace("localhost:9092", self.source).replace("kafka-1:9092", self.target)
     }
 
     /// Runs a script that must succeed within five minutes, and returns its stdout.
@@ -124,60 +125,75 @@ fn close(mut application: JavaProcess) {
 }
 
 #[test]
-#[ignore = "runs Apache Kafka, MirrorMaker and four instances of the application"]
-fn exactly_once_application_moves_to_kafka_as_the_guide_describes() {
+#[ignore = "runs three Apache Kafka brokers and four instances of the application"]
+fn exactly_once_application_moves_to_kafka_4_4_as_the_guide_describes() {
+    move_to_kafka("4.4.0", 3, "streams", 22_400);
+}
+
+#[test]
+#[ignore = "runs Apache Kafka and four instances of the application"]
+fn exactly_once_application_moves_to_kafka_3_9_as_the_guide_describes() {
+    move_to_kafka("3.9.1", 1, "classic", 22_420);
+}
+
+fn move_to_kafka(version: &str, broker_count: u16, protocol: &str, first_port: u16) {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let (port, _claim) = claim_ports(24_400);
-    let mut start_kafka = kafka("4.4.0");
-    start_kafka.arg(dir.path().join("kafka")).args(["0", "1", &port.to_string()]);
-    let _kafka = JavaProcess::start(&mut start_kafka);
+    let (port, _claim) = claim_ports(first_port);
+    let start_broker = |id: u16| {
+        let numbers = [id, broker_count, port].map(|number| number.to_string());
+        JavaProcess::start(kafka(version).arg(dir.path().join(format!("kafka-{id}"))).args(numbers))
+    };
+    let mut brokers: Vec<_> = (0..broker_count).map(start_broker).collect();
     let server = Launcher::on(&dir.path().join("data")).argument("--dev").argument("--test-control").quiet().start();
     let source = server.bootstrap();
     let target = &format!("127.0.0.1:{port}");
     let mut migration = Migration { dir: dir.path(), source, target, lines: 0 };
 
-    // The first batch is counted and read downstream. Its start is deleted before the mirror can copy it.
+    // The first batch is counted and read downstream. Its start is deleted before it is exported.
     migration.shell(&format!("streamkeeper topics create {INPUT}:2 {OUTPUT}:2 -b {source}"));
     migration.produce_batch(source);
     migration.finish(source, migration.start_application(source, ""));
     assert_eq!(migration.counts(source, "--group dashboard"), migration.expected_counts(0));
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     runtime.block_on(async { delete_prefix(&mut connect(source).await, INPUT, 0, 5).await });
+    migration.shell(&format!("streamkeeper configs set group word-count streams.num.standby.replicas=1 -b {source}"));
 
-    migration.shell(&format!("streamkeeper topics --list -b {target} --timeout 280000"));
-    let config = dir.path().join("mm2.properties");
-    fs::write(&config, migration.block("### 2.", "properties")).expect("the file is written");
-    let mirror = JavaProcess::start(mirror_maker().arg(config));
+    let options = AdminOptions { timeout: Duration::from_mins(5), ..AdminOptions::default() };
+    let mut admin = runtime.block_on(Admin::connect(&[target], options)).expect("Kafka starts");
+    wait_until("all brokers have joined", || {
+        runtime.block_on(admin.list_topics()).ok().filter(|_| admin.nodes().len() == brokers.len())
+    });
 
     // Closing commits repartitioned words that are not counted yet. The next instance is killed while it counts them.
-    close(migration.run_until_uncommitted());
+    let application = migration.run_until_uncommitted();
+    let report = migration.shell(&format!("{} || echo exit $?", migration.block("### 1.").trim_end()));
+    assert!(report.contains("members: group word-count") && report.ends_with("exit 3\n"), "{report}");
+    close(application);
     drop(migration.run_until_uncommitted());
     migration.produce_batch(source);
     assert_eq!(http::post(server.http(), "/test/v1/clock", &json!({"advance_ms": 700_000})).0, 200);
 
-    migration.shell(&migration.block("### 4.", "sh"));
-    drop(mirror);
-    for step in ["### 5.", "### 6."] {
-        let output = migration.shell(&migration.block(step, "sh"));
-        eprintln!("{output}");
-        let rows = output.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
-        let results: Vec<String> = rows
-            .filter_map(|row| match row[..] {
-                [_, topic, _, _, _, repeated, pending, result] if topic.contains("word-count") => {
-                    Some(format!("{repeated} {pending} {result}"))
-                }
-                _ => None,
-            })
-            .collect();
-        assert!(results.len() >= 4 && results.iter().all(|result| result == "0 0 exact"), "{output}");
-    }
+    // The cluster still names the killed broker as a leader when the export begins.
+    brokers.truncate(2);
+    let report = migration.shell(&migration.block("### 1."));
+    eprintln!("{report}");
+    assert!(report.contains("delete the local state of the Kafka Streams application word-count"), "{report}");
+    assert_eq!(report.contains("not copied: streams.num.standby.replicas=1"), protocol == "classic", "{report}");
+    let topics = runtime.block_on(admin.list_topics()).expect("Kafka responds");
+    assert_eq!(topics[OUTPUT].partitions[&0].replicas.len(), usize::from(broker_count));
+    brokers.extend((2..broker_count).map(start_broker));
+    wait_until("all brokers are back", || {
+        runtime.block_on(admin.list_topics()).ok().filter(|_| admin.nodes().len() == brokers.len())
+    });
 
-    let application = migration.start_application(target, "");
+    let application = migration.start_application(target, &format!("group.protocol={protocol}\n"));
     migration.produce_batch(target);
-    migration.shell(&migration.block("### 7.", "sh"));
+    migration.shell(&migration.block("### 5."));
     migration.finish(target, application);
     assert_eq!(migration.counts(target, ""), migration.expected_counts(0));
     assert_eq!(migration.counts(target, "--group dashboard"), migration.expected_counts(LINES_PER_BATCH));
+    let refusal = migration.shell(&format!("! {} 2>&1", migration.block("### 1.").trim_end()));
+    assert!(refusal.contains("records that this export has not written"), "{refusal}");
 }
 
 #[test]

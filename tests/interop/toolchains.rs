@@ -123,21 +123,6 @@ pub fn kafka(version: &str) -> Command {
     start
 }
 
-/// Returns the command that runs `MirrorMaker` 2 in dedicated mode, like Kafka's `connect-mirror-maker.sh`.
-pub fn mirror_maker() -> Command {
-    let jars = target_dir().join("mirror-maker");
-    let mut maven = Command::new("mvn");
-    maven.args(["-q", "-B", "-f"]).arg(source_dir("kafka").join("mirror-maker.xml"));
-    maven.arg(format!("-DoutputDirectory={}", jars.display()));
-    set_up(&["java", "mvn"], || {
-        run(maven.arg("org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies"));
-    });
-    let mut java = Command::new("java");
-    java.args(["-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp"]).arg(jars.join("*"));
-    java.args(["-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "org.apache.kafka.connect.mirror.MirrorMaker"]);
-    java
-}
-
 fn source_dir(language: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/interop").join(language)
 }
