@@ -4,7 +4,7 @@ use std::error::Error;
 use std::process::ExitCode;
 
 use clap::{Args, value_parser};
-use streamkeeper_backup::export::{Exported, export};
+use streamkeeper_backup::export::{Exported, export, on_source, on_target};
 use streamkeeper_base::types::printable::pluralize;
 
 use crate::import::{SourceArguments, copied_line};
@@ -29,9 +29,9 @@ pub(super) fn run(arguments: &ExportArguments) -> Result<ExitCode, Box<dyn Error
     let ExportArguments { target_bootstrap_server: address, target_command_config, replication_factor, source } =
         arguments;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let mut from = runtime.block_on(source.connect()).map_err(|error| format!("source cluster: {error}"))?;
+    let mut from = runtime.block_on(source.connect()).map_err(on_source)?;
     let to = streamkeeper_tools::connect(Some(address), target_command_config.as_deref(), source.timeout);
-    let mut to = runtime.block_on(to).map_err(|error| format!("target cluster: {error}"))?;
+    let mut to = runtime.block_on(to).map_err(on_target)?;
     let exported = runtime.block_on(export(&mut from, &mut to, &source.topic, *replication_factor))?;
     source.print(&serde_json::to_string(&exported)?, &report(&exported), exported.differences.is_empty())
 }

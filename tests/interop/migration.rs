@@ -191,7 +191,13 @@ fn move_to_kafka(version: &str, broker_count: u16, protocol: &str, first_port: u
     migration.shell(&migration.block("### 5."));
     migration.finish(target, application);
     assert_eq!(migration.counts(target, ""), migration.expected_counts(0));
-    assert_eq!(migration.counts(target, "--group dashboard"), migration.expected_counts(LINES_PER_BATCH));
+    // `consume --group` needs Kafka 4.
+    let offsets = migration.shell(&format!("streamkeeper groups export-offsets dashboard -b {target}"));
+    let unread = offsets.lines().flat_map(|row| {
+        let fields: Vec<_> = row.split(',').collect();
+        migration.counts(target, &format!("--partition {} --from {}", fields[1], fields[2]))
+    });
+    assert_eq!(unread.collect::<BTreeMap<_, _>>(), migration.expected_counts(LINES_PER_BATCH));
     let refusal = migration.shell(&format!("! {} 2>&1", migration.block("### 1.").trim_end()));
     assert!(refusal.contains("records that this export has not written"), "{refusal}");
 }

@@ -3,13 +3,41 @@
 use streamkeeper_base::types::printable::printable;
 use streamkeeper_base::types::{CollectMap, ErrorCode};
 use streamkeeper_client::admin::{
-    Admin, AdminError, CommittedOffset, ConfigResourceType, GroupType, OffsetChange, TopicPartition,
+    Admin, AdminError, CommittedOffset, ConfigResourceType, DescribeGroupsOptions, GroupType, OffsetChange,
+    TopicPartition, all,
 };
+use streamkeeper_tools::internal_topics::{Application, Ownership, is_named_internal};
 
 use super::partition::Partitions;
 use super::{Exported, start_over};
 use crate::catalog::{Catalog, Group, Unsupported};
 use crate::{BackupError, rejected};
+
+/// Removes the Kafka Streams applications whose internal topics are not selected, because offsets are wrong without their
+/// state. Returns a note on each. Fails if only a part of the state is selected.
+pub(super) async fn leave_out_unselected(admin: &mut Admin, catalog: &mut Catalog) -> Result<Vec<String>, BackupError> {
+    let all_topics = admin.list_topics().await?;
+    let mut notes = Vec::new();
+    for id in catalog.groups.keys().cloned().collect::<Vec<_>>() {
+        let mut internal: Vec<_> = all_topics.keys().filter(|topic| is_named_internal(topic, &id)).collect();
+        if !internal.is_empty() {
+            let details =
+                all(admin.describe_existing_groups(&[&id], &DescribeGroupsOptions::default()).await?)?.remove(&id);
+            let application = Application::look_up(admin, &id, details.as_ref()).await?;
+            internal.retain(|topic| application.ownership(topic) == Ownership::Internal);
+        }
+        let Some(missing) = internal.iter().find(|topic| !catalog.topics.contains_key(**topic)) else { continue };
+        if internal.iter().any(|topic| catalog.topics.contains_key(*topic)) {
+            return Err(rejected(&format!("application {id} also needs its topic {missing}; name it with --topic")));
+        }
+        notes.push(printable(&format!(
+            "group {id}, whose offsets need its state; to copy it, name {missing} with --topic"
+        )));
+        catalog.groups.remove(&id);
+        catalog.group_configs.remove(&id);
+    }
+    Ok(notes)
+}
 
 /// An offset keeps its metadata, where Kafka Streams stores its stream time. It loses its leader epoch.
 fn translate(id: &str, group: &Group, partitions: &Partitions) -> OffsetChange {
@@ -73,9 +101,8 @@ pub(super) async fn copy(
         if !changes.iter().any(|change| change.group_id == *id) {
             report.omissions.push(printable(&format!("share group {id}, which the target does not support")));
         }
-        let prefix = format!("{id}-");
-        let has_changelog = catalog.topics.keys().any(|name| name.starts_with(&prefix) && name.ends_with("-changelog"));
-        if has_changelog || group.kind == Some(GroupType::Streams) {
+        let has_state = catalog.topics.keys().any(|topic| is_named_internal(topic, id));
+        if has_state || group.kind == Some(GroupType::Streams) {
             report.actions.push(printable(&format!(
                 "delete the local state of the Kafka Streams application {id} on every instance, because it has the \
                  source's offsets"

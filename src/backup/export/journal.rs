@@ -148,7 +148,7 @@ impl Journal {
             let batches = BTreeMap::from([(self.partition.clone(), Bytes::from(batch.build()?))]);
             if all(admin.append(batches).await?)?.into_values().any(|offset| offset != self.end) {
                 return Err(rejected(
-                    &"another export of this source is writing to it; stop that one, and repeat this command",
+                    &"another export of this source has run at the same time; repeat this command in one place",
                 ));
             }
             self.end += i64::from(batch.record_count());

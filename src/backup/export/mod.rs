@@ -55,7 +55,7 @@ pub async fn export(
     replication_factor: Option<i16>,
 ) -> Result<Exported, BackupError> {
     let began_at = Clock::system().wall().0;
-    let mut catalog = Catalog::read(source, selected).await.map_err(on_source)?;
+    let (mut catalog, left_out) = read_catalog(source, selected).await.map_err(on_source)?;
     catalog.check_selection(selected)?;
     let mut journal = Journal::new(&catalog.cluster_id);
     let mut report =
@@ -79,8 +79,8 @@ pub async fn export(
     writer.finish(&mut partitions, began_at).await.map_err(on_target)?;
     report.copied = writer.copied;
 
-    report.differences = catalog.differences(&Catalog::read(source, selected).await.map_err(on_source)?);
-    report.omissions = topics.omissions.clone();
+    report.differences = catalog.differences(&read_catalog(source, selected).await.map_err(on_source)?.0);
+    report.omissions = [left_out, topics.omissions.clone()].concat();
     if report.differences.is_empty() {
         let completed = async {
             groups::copy(target, &catalog, &partitions, &mut report).await?;
@@ -102,12 +102,21 @@ pub async fn export(
     Ok(report)
 }
 
-fn on_source(error: impl Display) -> BackupError {
+/// Also returns notes on the groups that are left out.
+async fn read_catalog(source: &mut Admin, selected: &[String]) -> Result<(Catalog, Vec<String>), BackupError> {
+    let mut catalog = Catalog::read(source, selected).await?;
+    let notes =
+        if selected.is_empty() { Vec::new() } else { groups::leave_out_unselected(source, &mut catalog).await? };
+    Ok((catalog, notes))
+}
+
+pub fn on_source(error: impl Display) -> BackupError {
     rejected(&format!("source cluster: {error}"))
 }
 
-fn on_target(error: impl Display) -> BackupError {
-    rejected(&format!("target cluster: {error}"))
+/// Names the target in an error, also in its advice.
+pub fn on_target(error: impl Display) -> BackupError {
+    rejected(&format!("target cluster: {error}").replace(" --command-config", " --target-command-config"))
 }
 
 /// The error for a topic whose copy cannot be continued.

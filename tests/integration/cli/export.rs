@@ -102,7 +102,10 @@ fn records(server: &Process, options: &str) -> Vec<Value> {
     let lines = tool(server, &format!("consume {options} --json --isolation-level read_committed"));
     let fields = |line| {
         let record: Value = serde_json::from_str(line).expect("a record");
-        json!(["partition", "key", "value", "headers", "timestamp"].map(|field| &record[field]))
+        json!(
+            ["partition", "key", "key_base64", "value", "value_base64", "headers", "timestamp"]
+                .map(|field| record.get(field))
+        )
     };
     let mut records: Vec<_> = lines.lines().map(fields).collect();
     records.sort_by_key(|record| record[0].as_i64());
@@ -113,7 +116,7 @@ fn records(server: &Process, options: &str) -> Vec<Value> {
 fn inject(server: &Process, fault: &Value) -> Value {
     let (status, added) = http::post(server.http(), "/test/v1/faults", fault);
     assert_eq!(status, 200, "{added}");
-    added["id"].clone()
+    added.get("id").expect("the fault has an id").clone()
 }
 
 #[tokio::test]
@@ -217,6 +220,8 @@ async fn source_in_use_exits_with_3_and_the_next_run_copies_only_what_is_new() {
     assert!(report.contains("  an open transaction: topic orders\n  members: group app\n"), "{report}");
     assert!(!tool(&it.target, "groups list").contains("billing"));
 
+    // The target forgets the export's producer.
+    assert_eq!(http::post(it.target.http(), "/test/v1/clock", &json!({"advance_ms": 3 * DAY_MS})).0, 200);
     member.leave().await;
     assert_eq!(producer.end(true).await, 0);
     delete_prefix(&mut it.client, "orders", 0, 1).await;
@@ -352,6 +357,18 @@ async fn unsuitable_target_is_refused_before_any_change() {
     tool(&it.source, "topics delete orders");
     tool(&it.source, "topics create orders:2");
     it.assert_refused(&[], "the records of an earlier topic of that name");
+}
+
+#[tokio::test]
+async fn application_gets_its_offsets_only_with_all_of_its_state() {
+    let mut it = Move::new(&[], &[]).await;
+    tool(&it.source, "topics create app-a-changelog app-b-changelog");
+    commit_offsets(&mut it.client, "app", "orders", &[0]).await;
+    assert!(it.export(0, &["--topic", "orders"]).contains("not copied: group app, whose offsets need its state"));
+    assert!(!tool(&it.target, "groups list").contains("app"));
+    it.assert_refused(&["--topic", "orders", "--topic", "app-a-changelog"], "also needs its topic app-b-changelog");
+    it.export(0, &["--topic", "orders", "--topic", "app-a-changelog", "--topic", "app-b-changelog"]);
+    assert_eq!(tool(&it.target, "groups export-offsets app"), "orders,0,0\n");
 }
 
 #[tokio::test]
