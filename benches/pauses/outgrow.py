@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""Moves an exactly-once Kafka Streams application from a broker to a three-broker Kafka cluster behind two gateways. Then kills
-an instance, a gateway and a broker, and prints the longest gap in the output after each. Fails unless the output is exact.
+"""Moves an exactly-once Kafka Streams application from a broker to a three-broker cluster behind two gateways.
 
+It then kills an instance, a gateway and a broker, and prints the longest gap in the output after each. It fails unless
+the output is exact.
 On Kafka 4.2 or later, a second application runs beside it as a streams group of the cluster.
 """
 
@@ -117,7 +118,7 @@ class Run:
         return worker
 
     def export_application(self) -> int:
-        """Runs the application on a broker, stops it with input left, and exports it. Returns the inputs per partition."""
+        """Runs the application on a broker, stops it, and exports it. Returns the inputs per partition."""
         node = f"127.0.0.1:{self.port + 20}"
         export = [self.binary, "export", "-b", node, "--target-bootstrap-server", self.cluster]
         export += ["--target-command-config", self.client_config("admin")]

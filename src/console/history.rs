@@ -1,4 +1,4 @@
-//! `GET /history`: the events that the data directory remembers.
+//! `GET /history`: the events that the data directory or a gateway remembers.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -65,9 +65,6 @@ pub(super) async fn list(call: &Call<'_>) -> HttpResult {
     if !(1..=LIMIT_MAX).contains(&limit) {
         return Err(invalid(LIMIT.name, &limit.to_string(), "a number from 1 to 10000"));
     }
-    if handle.history().is_none() {
-        return Err(HttpError::bad_request("a gateway keeps no history; its log has the same events"));
-    }
     let at_age = |age_ms: i64| handle.wall().plus_ms(age_ms.saturating_neg());
     let (since, until) = (call.get(&AGE)?.map(at_age), call.get(&MIN_AGE)?.map(at_age));
     let (group, topic) = (call.get(&GROUP)?, call.get(&TOPIC)?);
@@ -119,7 +116,7 @@ fn identity(event: &Event) -> Vec<&str> {
     texts
 }
 
-/// Returns the selected events, oldest first. A gateway has none.
+/// Returns the selected events, oldest first.
 pub(super) async fn read(handle: &Handle, query: Query) -> Result<Vec<Event>, String> {
     let Some(history) = handle.history() else { return Ok(Vec::new()) };
     let unreadable = |error: &dyn fmt::Display| format!("the history cannot be read: {error}");

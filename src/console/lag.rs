@@ -19,6 +19,8 @@ use crate::waits::records::has_records_from;
 
 /// A healthy member commits a record within this time. It is twice the default commit interval of Kafka Streams.
 pub(crate) const COMMIT_INTERVAL_MAX: Duration = Duration::from_mins(1);
+/// How long a view of a group waits for a gateway to read its offsets. It then shows the previous ones.
+pub(crate) const REFRESH_TIMEOUT: Duration = Duration::from_secs(1);
 /// The time in which a record gets from its producer to a consumer that keeps up.
 const IN_FLIGHT_MS: i64 = 5_000;
 
@@ -58,33 +60,34 @@ pub struct InputPartition {
     pub id: TopicPartition,
     pub position: Position,
     pub bounds: Bounds,
-    /// `None` if the partition has never been written to or fetched.
+    /// `None` if the partition has never been written to or fetched, and in a gateway.
     pub(crate) log: Option<Arc<PartitionLog>>,
 }
 
 impl InputPartition {
-    pub(crate) fn new(handle: &Handle, topic: &TopicImage, position: Position) -> Self {
+    /// Returns `None` if a gateway does not know the log's bounds.
+    pub(crate) fn new(handle: &Handle, topic: &TopicImage, position: Position) -> Option<Self> {
         let id = TopicPartition { topic_id: topic.id, partition: position.partition };
-        let log = handle.logs().get(id);
-        let bounds = log.as_ref().map(|log| log.bounds()).unwrap_or_default();
-        Self { topic: topic.name.clone(), id, position, bounds, log }
+        let bounds = handle.bounds(id)?;
+        Some(Self { topic: topic.name.clone(), id, position, bounds, log: handle.logs().get(id) })
     }
 
     /// The partitions that are assigned to a group or have a committed offset, sorted by topic and partition.
     pub fn all_of(handle: &Handle, group: &GroupStats) -> Vec<Self> {
-        group.positions().map(|(topic, position)| Self::new(handle, topic, position.clone())).collect()
+        group.positions().filter_map(|(topic, position)| Self::new(handle, topic, position.clone())).collect()
     }
 
     fn offset_lag(&self) -> PartitionLag {
         PartitionLag::new(&self.position, 0, self.bounds.log_start.0..self.bounds.high_watermark.0)
     }
 
-    /// The number of offsets left to read. It is 0 if only transaction markers and aborted records are left.
+    /// The number of offsets left to read. It is 0 if only transaction markers and aborted records are left,
+    /// which a gateway cannot tell.
     pub async fn lag(&self) -> i64 {
         let PartitionLag { start, lag, .. } = self.offset_lag();
         match &self.log {
-            Some(log) if lag > 0 && has_records_from(log, Offset(start)).await => lag,
-            _ => 0,
+            Some(log) if lag > 0 && !has_records_from(log, Offset(start)).await => 0,
+            _ => lag,
         }
     }
 
@@ -95,9 +98,11 @@ impl InputPartition {
 
     /// Whether the next record from `offset` on should have been committed by now. Either it is older than
     /// [`COMMIT_INTERVAL_MAX`], or it was already waiting at the last commit. A record that cannot be dated counts as such.
-    pub(crate) async fn is_overdue(&self, offset: Offset, wall: TimestampMs) -> bool {
-        let Some(log) = self.log.clone() else { return false };
-        let Ok(Ok(next)) = run_blocking(move || log.next_records(offset)).await else { return true };
+    pub(crate) async fn is_overdue(&self, offset: Offset, handle: &Handle) -> bool {
+        let (id, wall, handle) = (self.id, handle.wall(), handle.clone());
+        let Ok(Some(next)) = run_blocking(move || handle.next_records(id, offset)).await else {
+            return self.log.is_some();
+        };
         let Some(written_at) = next.timestamp else { return next.offset < self.bounds.high_watermark };
         let was_waiting = self.position.committed_at.is_some_and(|at| written_at.plus_ms(IN_FLIGHT_MS) < at);
         was_waiting || !is_recent(written_at, wall)

@@ -57,7 +57,7 @@ const CONNECTIONS_MAX: usize = 64;
 
 const GATEWAY_ON_STANDBY: &str = "this gateway is on standby; use the HTTP address of the active gateway";
 const GATEWAY_HAS_NO_RECORDS: &str =
-    "a gateway only coordinates groups; topics, records and offsets are in the upstream cluster";
+    "a gateway only coordinates groups; topics, records and fetches are in the upstream cluster";
 
 /// The state shared by all HTTP handlers.
 pub struct HttpContext {

@@ -221,7 +221,7 @@ impl Coordinator {
     }
 
     /// Reports a group's changes from now on. The group need not exist yet.
-    #[expect(clippy::missing_panics_doc, reason = "only a gateway has no history")]
+    #[expect(clippy::missing_panics_doc, reason = "a started coordinator has a history")]
     pub fn watch(&self, group: &str) -> GroupWatch {
         let events = self.runtime.handle().history().expect("a data directory has a history").subscribe();
         GroupWatch { group: group.to_owned(), events, closed: self.caller.shared.closed.clone() }

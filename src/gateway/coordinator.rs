@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use streamkeeper_base::types::{ErrorCode, IS_CHECKED_BUILD, Lsn, TopicName, TransactionalId};
+use streamkeeper_base::types::{ErrorCode, GroupId, IS_CHECKED_BUILD, Lsn, TopicName, TransactionalId};
 use streamkeeper_node::{Call, ClusterInput, Handle, Input, Unavailable, calls, remote};
 use streamkeeper_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 use streamkeeper_protocol::{Response, StrBytes};
-use streamkeeper_state::coordinator::remote::{GatewayNews, GatewayQuery, GatewayReply, GroupInventory, GroupStatus};
+use streamkeeper_state::coordinator::remote::{
+    ForwardedOffsets, GatewayNews, GatewayQuery, GatewayReply, GroupInventory, GroupStatus, NamedOffset,
+};
 use streamkeeper_state::coordinator::streams::TopicOffsets;
 use streamkeeper_state::metadata::TopicSpec;
 use streamkeeper_state::{ReplyTo, RequestContext};
@@ -67,7 +69,24 @@ impl Coordinator {
         Ok((lsn, topics))
     }
 
-    /// Runs a `ValidateCommit` or `ValidateFetch` query. Returns `Ok` if the member may commit or fetch offsets.
+    /// See [`GatewayQuery::Inputs`].
+    pub(super) async fn inputs(
+        &self,
+        group: Option<GroupId>,
+    ) -> Result<(Lsn, Vec<(GroupId, BTreeSet<TopicName>)>), ErrorCode> {
+        let reply = self.query(GatewayQuery::Inputs(group)).await?;
+        let GatewayReply::Inputs(lsn, inputs) = reply else { return Err(UNEXPECTED_REPLY) };
+        Ok((lsn, inputs))
+    }
+
+    /// See [`GatewayQuery::LateOffsets`].
+    pub(super) async fn late_offsets(&self, commit: ForwardedOffsets) -> Result<BTreeSet<NamedOffset>, ErrorCode> {
+        let reply = self.query(GatewayQuery::LateOffsets(commit)).await?;
+        let GatewayReply::LateOffsets(late) = reply else { return Err(UNEXPECTED_REPLY) };
+        Ok(late)
+    }
+
+    /// Runs a `ValidateCommit` or `ValidateReset` query. Returns `Ok` if the offsets may be committed.
     pub(super) async fn validate(&self, query: GatewayQuery) -> Result<(), ErrorCode> {
         let reply = self.query(query).await?;
         let GatewayReply::Validation(result) = reply else { return Err(UNEXPECTED_REPLY) };

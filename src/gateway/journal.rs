@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use streamkeeper_base::config::NewTopic;
+use streamkeeper_base::stored::envelope;
 use streamkeeper_base::types::{ErrorCode, IS_CHECKED_BUILD};
 use streamkeeper_batch::{BatchBuilder, Compression, NewRecord};
 use streamkeeper_client::admin::{Admin, AdminError, Isolation, Subject, TopicPartition, TransactionalWriter, all};
@@ -113,7 +114,7 @@ impl RemoteJournal for Journal {
 
     async fn commit(&mut self, entries: &[Entry]) -> Result<(), GatewayError> {
         let mut changes = BTreeMap::new();
-        for item in entries.iter().flat_map(|entry| &entry.items) {
+        for (lsn, item) in entries.iter().flat_map(|entry| entry.items.iter().map(|item| (entry.lsn, item))) {
             let deleted = match item {
                 Item::Put { key, value } => {
                     // Copy the key. It shares its buffer with the value, so a clone would keep the value in memory.
@@ -121,12 +122,22 @@ impl RemoteJournal for Journal {
                     changes.insert(key.clone(), Some(value.clone()));
                     continue;
                 }
+                // The offsets that an operator has set.
+                Item::MultiPut(put) => {
+                    for (suffix, payload) in put.values() {
+                        let key = Bytes::from([&*put.prefix, &suffix].concat());
+                        let value = envelope::wrap(&key, put.record_type, put.version, lsn, payload);
+                        self.keys.insert(key.clone());
+                        changes.insert(key, Some(value.into()));
+                    }
+                    continue;
+                }
                 Item::Delete { key } => vec![key.clone()],
                 Item::DeletePrefix { prefix } => {
                     self.keys.range(prefix.clone()..).take_while(|key| key.starts_with(prefix)).cloned().collect()
                 }
-                Item::MultiPut(_) | Item::Append { .. } | Item::Reference(_) => {
-                    return Err(GatewayError::internal("a gateway stores no committed offsets and no partitions"));
+                Item::Append { .. } | Item::Reference(_) => {
+                    return Err(GatewayError::internal("a gateway stores no partitions"));
                 }
             };
             for key in deleted {

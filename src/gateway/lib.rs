@@ -33,6 +33,7 @@ mod connection;
 mod coordinator;
 mod error;
 mod handlers;
+mod history;
 mod host;
 mod journal;
 mod lease;
@@ -44,6 +45,7 @@ mod pool;
 mod ports;
 mod request_error;
 mod rewrite;
+mod sampling;
 mod serve;
 #[cfg(test)]
 mod tests;

@@ -95,7 +95,7 @@ async fn refresh_topics(gateway: Arc<ActiveGateway>) {
     }
 }
 
-/// Deletes empty groups that have no offsets in the upstream cluster, as a broker does.
+/// Deletes empty groups that have no offsets in the upstream cluster, as a broker does, and those that have moved to it.
 async fn expire_groups(gateway: Arc<ActiveGateway>) {
     let interval = Duration::from_millis(gateway.options.config.offsets_retention_check_interval_ms.unsigned_abs());
     loop {
@@ -106,9 +106,10 @@ async fn expire_groups(gateway: Arc<ActiveGateway>) {
             // Fork the client, because a pooled one would cache every group's coordinator.
             let mut admin = gateway.pool.get().await.admin.fork();
             let Ok(offsets_by_group) = admin.committed_offsets(&groups, None).await else { break };
+            let native = gateway.native_groups(&groups).await.unwrap_or_default();
             let mut request = DeleteGroupsRequest::default();
             for (group, offsets) in offsets_by_group {
-                if offsets.is_ok_and(|offsets| offsets.is_empty()) {
+                if native.contains_key(&group) || offsets.is_ok_and(|offsets| offsets.is_empty()) {
                     request.groups_names.push(group.into());
                 }
             }

@@ -20,7 +20,7 @@ use streamkeeper_node::Input;
 use streamkeeper_node::metrics::GatewayMetrics;
 use streamkeeper_state::coordinator;
 use streamkeeper_state::coordinator::remote::{GatewayNews, GroupStatus};
-use tokio::sync::{Mutex, RwLock, RwLockReadGuard};
+use tokio::sync::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use super::coordinator::Coordinator;
 use super::error::is_membership_fenced;
@@ -57,15 +57,15 @@ pub(super) struct HeldMembership {
 }
 
 /// A guard that covers a commit from before its validation until its response arrives.
-pub(super) struct InFlightCommit<'a> {
+pub(super) struct InFlightCommit<'a, Guard = RwLockReadGuard<'a, ()>> {
     held: &'a HeldMembership,
     /// Whether dropping the guard forces a rejoin. Set before the commit is sent, so that an error or cancellation also
     /// forces one.
     pub(super) rejoin_on_drop: bool,
-    _guard: RwLockReadGuard<'a, ()>,
+    _guard: Guard,
 }
 
-impl Drop for InFlightCommit<'_> {
+impl<Guard> Drop for InFlightCommit<'_, Guard> {
     fn drop(&mut self) {
         if self.rejoin_on_drop {
             self.held.require_rejoin();
@@ -76,6 +76,12 @@ impl Drop for InFlightCommit<'_> {
 impl HeldMembership {
     pub(super) async fn begin_commit(&self) -> InFlightCommit<'_> {
         InFlightCommit { held: self, rejoin_on_drop: false, _guard: self.commits.read().await }
+    }
+
+    /// Waits for the commits in flight, and keeps new ones waiting. Returns `None` if an earlier commit may still apply.
+    pub(super) async fn begin_only_commit(&self) -> Option<InFlightCommit<'_, RwLockWriteGuard<'_, ()>>> {
+        let guard = tokio::time::timeout(DRAIN_TIMEOUT, self.commits.write()).await.ok()?;
+        (!self.needs_rejoin()).then(|| InFlightCommit { held: self, rejoin_on_drop: false, _guard: guard })
     }
 
     /// Makes the next `acquire` rejoin the group. Called when the membership has been fenced, or when a commit has an

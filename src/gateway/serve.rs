@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use streamkeeper_broker::spool::Spool;
 use streamkeeper_broker::{Running, ServerState};
+use streamkeeper_node::history::History;
 use streamkeeper_node::metrics::Metrics;
+use streamkeeper_node::remote::RemoteLogs;
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -20,7 +22,7 @@ use super::pool::Pool;
 use super::ports::Ports;
 use super::topics::TopicCache;
 use super::upstream::Upstream;
-use super::{GatewayError, Options, Role, connection, listeners, maintenance, transactions};
+use super::{GatewayError, Options, Role, connection, history, listeners, maintenance, sampling, transactions};
 
 /// How long the final journal transactions may take at shutdown.
 const STOP_TIMEOUT: Duration = Duration::from_secs(1);
@@ -49,7 +51,11 @@ pub(super) async fn serve(
     let journaled_request_bytes_max = journal.request_bytes_max;
     gateway_metrics.is_active.set(1);
     metrics.record_load(started.elapsed().as_secs_f64(), loaded.records);
-    let (handle, runtime_task) = runtime.start(initial_topics, journal, Arc::clone(&metrics), stop.clone());
+    let (logs, sample_requests) = RemoteLogs::new();
+    let (history, events) = History::start_in_memory(options.clock.clone(), &options.advertised_host);
+    let (logs, history) = (Arc::new(logs), Arc::new(history));
+    let observed = (Arc::clone(&logs), Arc::clone(&history));
+    let (handle, runtime_task) = runtime.start(initial_topics, journal, observed, Arc::clone(&metrics), stop.clone());
     let coordinator = Coordinator(handle.clone());
     let pool = Arc::new(Pool::new(topics.admin.fork()));
     let brokers = topics.admin.nodes().clone();
@@ -74,6 +80,8 @@ pub(super) async fn serve(
     let bootstrap = listeners::open_for_bootstrap(&gateway).await?;
     maintenance::start(&gateway);
     gateway.spawn(transactions::abort_abandoned(Arc::clone(&gateway), abandoned));
+    gateway.spawn(sampling::run(Arc::clone(&gateway), logs, sample_requests));
+    gateway.spawn(history::run(upstream.admin.fork(), options.name.clone(), history, events));
     let running = Running {
         spool: Spool::of(&handle, Arc::clone(&metrics)),
         handle,

@@ -10,12 +10,12 @@ use futures_util::StreamExt;
 use futures_util::stream::poll_fn;
 use streamkeeper_base::types::{ErrorCode, TransactionalId};
 use streamkeeper_client::AdminError;
-use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::sync::mpsc::Receiver;
 
 use super::active::ActiveGateway;
 use super::pool;
 
-pub(super) async fn abort_abandoned(gateway: Arc<ActiveGateway>, mut ids: UnboundedReceiver<TransactionalId>) {
+pub(super) async fn abort_abandoned(gateway: Arc<ActiveGateway>, mut ids: Receiver<TransactionalId>) {
     let has_warned = AtomicBool::new(false);
     let abort_and_log = |id: TransactionalId| {
         let (gateway, has_warned) = (&gateway, &has_warned);

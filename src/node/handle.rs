@@ -3,14 +3,16 @@
 use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
-use streamkeeper_base::types::{AccessImage, ErrorCode, GroupId, TopicId, TopicPartition};
+use streamkeeper_base::types::{AccessImage, ErrorCode, GroupId, Offset, TopicId, TopicPartition};
 use streamkeeper_cluster::registry::RegistryImage;
-use streamkeeper_log::{Logs, PartitionLog};
+use streamkeeper_log::{Bounds, Logs, NextRecords, PartitionLog};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::backup::Backups;
+use crate::remote_logs::RemoteLogs;
 use crate::{Cluster, Expiry, Unavailable};
 
 /// Requests an immediate retention or compaction pass.
@@ -36,6 +38,8 @@ pub struct Handle {
 pub(crate) struct Shared {
     pub(crate) runtime: streamkeeper_runtime::Handle<Cluster>,
     pub(crate) logs: Arc<Logs>,
+    /// Set in a gateway, whose `logs` are empty.
+    pub(crate) remote_logs: Option<Arc<RemoteLogs>>,
     pub(crate) access: watch::Receiver<Arc<AccessImage>>,
     pub(crate) registry: watch::Receiver<Arc<RegistryImage>>,
     /// Why the last attempt to write a group's dead letters failed.
@@ -57,10 +61,15 @@ impl Deref for Handle {
 
 impl Handle {
     /// A handle without ACLs, schemas, backups or maintenance tasks.
-    pub(crate) fn minimal(runtime: streamkeeper_runtime::handle::Shared<Cluster>, logs: Arc<Logs>) -> Self {
+    pub(crate) fn minimal(
+        runtime: streamkeeper_runtime::handle::Shared<Cluster>,
+        logs: Arc<Logs>,
+        remote_logs: Option<Arc<RemoteLogs>>,
+    ) -> Self {
         let shared = Shared {
             runtime: streamkeeper_runtime::Handle { shared: Arc::new(runtime) },
             logs,
+            remote_logs,
             access: watch::channel(Arc::default()).1,
             registry: watch::channel(Arc::default()).1,
             dead_letter_failures: Mutex::default(),
@@ -90,6 +99,28 @@ impl Handle {
     /// The partition logs, for readers.
     pub fn logs(&self) -> &Arc<Logs> {
         &self.shared.logs
+    }
+
+    /// The bounds of a partition's log. A gateway knows them only if it has sampled them recently.
+    pub fn bounds(&self, partition: TopicPartition) -> Option<Bounds> {
+        match &self.shared.remote_logs {
+            Some(remote) => remote.bounds(partition, self.now()),
+            None => Some(self.logs().get(partition).map(|log| log.bounds()).unwrap_or_default()),
+        }
+    }
+
+    /// See [`PartitionLog::next_records`], which a gateway estimates. `None` if the log is missing or unreadable. Blocks.
+    pub fn next_records(&self, partition: TopicPartition, from: Offset) -> Option<NextRecords> {
+        match &self.shared.remote_logs {
+            Some(remote) => remote.next_records(partition, from),
+            None => self.logs().get(partition)?.next_records(from).ok(),
+        }
+    }
+
+    /// Brings a gateway's copy of a group's offsets and its logs' bounds up to date. Those of a broker always are.
+    pub async fn refresh_offsets(&self, group: &str, timeout: Duration) -> Result<(), String> {
+        let Some(remote) = &self.shared.remote_logs else { return Ok(()) };
+        remote.refresh(group, timeout).await
     }
 
     /// The logs of a topic's partitions, in order. A partition that has never been written to may have no log.

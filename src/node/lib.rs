@@ -33,6 +33,7 @@ mod pause;
 pub mod persist;
 pub mod recovery;
 pub mod remote;
+mod remote_logs;
 pub mod segment_settings;
 #[cfg(any(test, feature = "test-support"))]
 pub mod stepped;

@@ -120,6 +120,7 @@ impl LoadedRuntime {
         let shared = Shared {
             runtime: runtime.handle().clone(),
             logs,
+            remote_logs: None,
             access,
             registry,
             dead_letter_failures: Mutex::default(),

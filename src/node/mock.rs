@@ -36,7 +36,7 @@ pub fn handle(
     let (status, status_rx) = watch::channel(Status::Serving);
     let mut shared = Shared::minimal(inbox, image_rx, Arc::new(config), clock);
     shared.status = status_rx;
-    (Handle::minimal(shared, logs), Inbox { queue, image, _status: status })
+    (Handle::minimal(shared, logs, None), Inbox { queue, image, _status: status })
 }
 
 impl Inbox {

@@ -15,8 +15,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::engine::remote::update_topics;
 pub use super::engine::remote::{Input, TopicChanges};
+pub use super::remote_logs::{RemoteLogs, SampleRequest};
 use streamkeeper_base::config::Config;
 use streamkeeper_base::types::{ClusterId, Lsn, Rng, TransactionalId};
+pub use streamkeeper_log::Bounds;
 use streamkeeper_log::Logs;
 use streamkeeper_platform::clock::Clock;
 use streamkeeper_runtime::assignments;
@@ -33,7 +35,12 @@ use streamkeeper_storage::journal::Entry;
 use super::engine::Engine;
 use super::persist::{self, PersistError};
 use super::{Handle, Loaded, Status};
+use crate::history::History;
+use crate::maintenance::holds;
 use crate::metrics::Metrics;
+
+/// Further transactions of dead members are left to time out.
+const ABANDONED_QUEUED_MAX: usize = 10_000;
 
 /// Durable storage for the journal entries of a diskless runtime.
 pub trait RemoteJournal {
@@ -81,8 +88,8 @@ impl RemoteRuntime {
     }
 
     /// Returns the transactional ids of dead members, one for each removal.
-    pub fn abandoned_transactions(&mut self) -> mpsc::UnboundedReceiver<TransactionalId> {
-        let (sender, ids) = mpsc::unbounded_channel();
+    pub fn abandoned_transactions(&mut self) -> mpsc::Receiver<TransactionalId> {
+        let (sender, ids) = mpsc::channel(ABANDONED_QUEUED_MAX);
         self.engine.extension.abandoned = Some(sender);
         ids
     }
@@ -93,6 +100,7 @@ impl RemoteRuntime {
         self,
         topics: TopicChanges,
         mut journal: R,
+        (logs, history): (Arc<RemoteLogs>, Arc<History>),
         metrics: Arc<Metrics>,
         stop: CancellationToken,
     ) -> (Handle, impl Future<Output = Result<(), R::Failure>>) {
@@ -107,7 +115,8 @@ impl RemoteRuntime {
         let (image, image_rx) = watch::channel(Arc::clone(engine.image()));
         let (committer, mut batches) = mpsc::channel(BATCHES_QUEUED_MAX);
         let (assignments, assignments_rx) = mpsc::channel(assignments::QUEUED_MAX);
-        let shared = Shared::minimal(inbox, image_rx, config, clock.clone());
+        let mut shared = Shared::minimal(inbox, image_rx, config, clock.clone());
+        shared.history = Some(Arc::clone(&history));
 
         let sequencer = Sequencer {
             batcher: Batcher::without_store(engine, Arc::clone(&progress), Arc::clone(&metrics)),
@@ -120,11 +129,13 @@ impl RemoteRuntime {
             clock,
             stop: stop.clone(),
         };
-        let handle = Handle::minimal(shared, Arc::new(Logs::none()));
+        let handle = Handle::minimal(shared, Arc::new(Logs::none()), Some(logs));
 
+        let holds_handle = handle.clone();
+        let holds_task = stop.clone().run_until_cancelled_owned(async move { holds::run(&holds_handle).await });
         let assignor_task = assignments::run((*handle).clone(), Assignors::default(), assignments_rx, stop);
         let sequencer_task = async {
-            tokio::join!(sequencer.run(), assignor_task);
+            tokio::join!(sequencer.run(), assignor_task, holds_task);
             Ok(())
         };
 
@@ -139,6 +150,7 @@ impl RemoteRuntime {
                     metrics.journal.record_group_commit(batch.entries.len(), bytes);
                     progress.durable_lsn.store(last.lsn.0, Ordering::Release);
                 }
+                history.append(&batch.events);
                 if let Some(new_image) = batch.image {
                     image.send_replace(new_image);
                 }

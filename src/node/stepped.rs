@@ -76,6 +76,7 @@ pub fn start_in_tasks(mut config: Config, clock: Clock, seed: u64) -> Handle {
     let handle = Handle::minimal(
         Shared::minimal(inbox, committer.image.subscribe(), config, clock.clone()),
         Arc::clone(&committer.logs.readers),
+        None,
     );
     tokio::spawn(async move {
         loop {

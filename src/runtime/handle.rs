@@ -75,8 +75,7 @@ pub struct Shared<X: Extension> {
     pub checkpointer: mpsc::WeakSender<Work>,
     /// `None` if the runtime has no data directory.
     pub(super) disk: Option<Arc<DiskMonitor>>,
-    /// `None` if the runtime has no data directory.
-    pub(super) history: Option<Arc<History>>,
+    pub history: Option<Arc<History>>,
 }
 
 impl<X: Extension> Handle<X> {
@@ -124,7 +123,7 @@ impl<X: Extension> Handle<X> {
         self.call(|to| Call::expire_now(to, timer)).await
     }
 
-    /// The history, unless the runtime has no data directory.
+    /// The history, if the runtime keeps one.
     pub fn history(&self) -> Option<Arc<History>> {
         self.shared.history.clone()
     }

@@ -2,7 +2,11 @@
 //!
 //! The committer appends the events of a change after it is durable and before it is acknowledged. The files are not
 //! synced, and the broker runs on without them: they explain the data, and are no part of it.
+//!
+//! A gateway has no data directory. It keeps the events in memory, and copies them to and from a topic.
 
+use std::borrow::Borrow;
+use std::collections::{BTreeMap, VecDeque};
 use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -25,6 +29,10 @@ pub use crate::events::{Event, Requester};
 const DIR: &str = "history";
 /// A file of this size becomes the older one of its kind, and replaces the previous one.
 const FILE_BYTES_MAX: u64 = 2 * 1024 * 1024;
+/// How many events of each kind a history without files keeps. That is about as many as fill a file.
+pub const REMEMBERED_EVENTS_MAX: usize = 7_000;
+/// The number of values of [`Event::kind_index`].
+pub const KINDS: u8 = 2;
 /// A subscriber that is further behind misses events.
 const UNRECEIVED_EVENTS_MAX: usize = 1_024;
 /// Exists from the startup until a graceful stop.
@@ -36,10 +44,11 @@ const STARTED: &str = "server started";
 const STARTED_AFTER_CRASH: &str = "server started; its previous run did not stop cleanly";
 const STARTED_AFTER_REBUILD: &str = "server started; its KV store was damaged, and has been rebuilt";
 const STARTED_AFTER_RESTORE: &str = "server started on restored data";
+const STARTED_AS_GATEWAY: &str = "server started as the active gateway";
 const STOPPED: &str = "server stopped";
 
 /// Each kind has its own files, so that busy groups cannot displace the changes of administrators.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Kind {
     Administrative,
     Automatic,
@@ -54,6 +63,13 @@ impl Kind {
     fn files(self, dir: &Path) -> [PathBuf; 2] {
         let name = if self == Self::Administrative { "administrative" } else { "automatic" };
         [dir.join(format!("{name}.jsonl")), dir.join(format!("{name}.old.jsonl"))]
+    }
+}
+
+impl Event {
+    /// 0 for the changes of administrators and the starts and stops of the server, and 1 for the other events.
+    pub fn kind_index(&self) -> u8 {
+        Kind::of(self) as u8
     }
 }
 
@@ -89,6 +105,13 @@ impl Query {
         is_concerned && is_shown && self.until.is_none_or(|until| event.at_ms <= until)
     }
 
+    /// Adds the matching events to `selected`, up to the limit. Both have the newest first.
+    fn select(&self, events: impl Iterator<Item = impl Borrow<Event>>, selected: &mut Vec<Event>) {
+        let recent = events.take_while(|event| self.since.is_none_or(|since| event.borrow().at_ms >= since));
+        let matching = recent.filter(|event| self.matches(event.borrow())).take(self.limit - selected.len());
+        selected.extend(matching.map(|event| event.borrow().clone()));
+    }
+
     /// Whether an administrator has changed one of the group's changelog or repartition topics.
     fn is_about_state_of_group(&self, event: &Event) -> bool {
         let (Some(group), Some(topic)) = (&self.group, event.details.get("topic")) else { return false };
@@ -103,17 +126,27 @@ pub(crate) fn last_start_or_stop(data_dir: &Path) -> Option<TimestampMs> {
     modified.duration_since(UNIX_EPOCH).ok()?.as_millis().try_into().ok().map(TimestampMs)
 }
 
-/// The history of one data directory.
+/// The history of one data directory, or of a gateway.
 pub struct History {
+    store: Store,
+    clock: Clock,
+    /// Created for the first subscriber.
+    subscribers: OnceLock<broadcast::Sender<Event>>,
+}
+
+enum Store {
+    Files(Files),
+    /// Oldest first.
+    Memory(Mutex<BTreeMap<Kind, VecDeque<Event>>>),
+}
+
+struct Files {
     dir: PathBuf,
     disk: RealDisk,
-    clock: Clock,
     /// Held while the files are renamed, and while a reader opens them.
     rotation: Mutex<()>,
     /// Whether the last write failed. Only the first failure in a row is logged.
     has_failed: AtomicBool,
-    /// Created for the first subscriber.
-    subscribers: OnceLock<broadcast::Sender<Event>>,
 }
 
 impl History {
@@ -124,15 +157,13 @@ impl History {
 
     /// Records a startup. `is_held` says whether the retention hold of a restore is in effect.
     pub(crate) fn start(options: &Options, was_rebuilt: bool, is_held: bool) -> Self {
-        let history = Self {
+        let files = Files {
             dir: options.data_dir.join(DIR),
             disk: options.durability.disk(),
-            clock: options.clock.clone(),
             rotation: Mutex::default(),
             has_failed: AtomicBool::default(),
-            subscribers: OnceLock::new(),
         };
-        let running_file = history.dir.join(RUNNING_FILE);
+        let running_file = files.dir.join(RUNNING_FILE);
         let has_crashed = running_file.exists();
         if has_crashed {
             tracing::info!("the previous run did not stop cleanly");
@@ -141,19 +172,44 @@ impl History {
             () if was_rebuilt => STARTED_AFTER_REBUILD,
             () if has_crashed => STARTED_AFTER_CRASH,
             // Backups and dumps have no history.
-            () if is_held && !history.dir.exists() => STARTED_AFTER_RESTORE,
+            () if is_held && !files.dir.exists() => STARTED_AFTER_RESTORE,
             () => STARTED,
         };
+        files.report(private::create_dir_all(&files.dir).and_then(|()| private::create_file(&running_file).map(drop)));
+        let history = Self { store: Store::Files(files), clock: options.clock.clone(), subscribers: OnceLock::new() };
+        history.append_now(message, None);
         history
-            .report(private::create_dir_all(&history.dir).and_then(|()| private::create_file(&running_file).map(drop)));
-        history.append_now(message);
-        history
+    }
+
+    /// Records that the gateway on `host` has become active. The receiver gets all events, including that one.
+    pub fn start_in_memory(clock: Clock, host: &str) -> (Self, broadcast::Receiver<Event>) {
+        let history = Self { store: Store::Memory(Mutex::default()), clock, subscribers: OnceLock::new() };
+        let events = history.subscribe();
+        history.append_now(STARTED_AS_GATEWAY, Some(host));
+        (history, events)
+    }
+
+    /// Adds the events of earlier gateways, oldest first, to a history in memory.
+    pub fn prepend(&self, events: Vec<Event>) {
+        let Store::Memory(kinds) = &self.store else { return };
+        let mut kinds = kinds.lock();
+        for event in events.into_iter().rev() {
+            let kept = kinds.entry(Kind::of(&event)).or_default();
+            if kept.len() < REMEMBERED_EVENTS_MAX {
+                kept.push_front(event);
+            }
+        }
+    }
+
+    fn files(&self) -> Option<&Files> {
+        if let Store::Files(files) = &self.store { Some(files) } else { None }
     }
 
     /// Records a graceful stop.
     pub(crate) fn stop(&self) {
-        self.append_now(STOPPED);
-        self.report(fs::remove_file(self.dir.join(RUNNING_FILE)).and_then(|()| self.disk.sync_dir(&self.dir)));
+        self.append_now(STOPPED, None);
+        let Some(files) = self.files() else { return };
+        files.report(fs::remove_file(files.dir.join(RUNNING_FILE)).and_then(|()| files.disk.sync_dir(&files.dir)));
     }
 
     /// Returns a receiver of the events from now on.
@@ -161,7 +217,7 @@ impl History {
         self.subscribers.get_or_init(|| broadcast::Sender::new(UNRECEIVED_EVENTS_MAX)).subscribe()
     }
 
-    pub(crate) fn append(&self, events: &[Event]) {
+    pub fn append(&self, events: &[Event]) {
         if let Some(subscribers) = self.subscribers.get() {
             // There may be no receiver left.
             for event in events {
@@ -169,19 +225,30 @@ impl History {
             }
         }
         for events in events.chunk_by(|previous, next| Kind::of(previous) == Kind::of(next)) {
-            self.report(self.write(events));
+            match &self.store {
+                Store::Files(files) => files.report(files.write(events)),
+                Store::Memory(kinds) => {
+                    let mut kinds = kinds.lock();
+                    for event in events {
+                        let kept = kinds.entry(Kind::of(event)).or_default();
+                        kept.push_back(event.clone());
+                        kept.drain(..kept.len().saturating_sub(REMEMBERED_EVENTS_MAX));
+                    }
+                }
+            }
         }
     }
 
     /// Keeps where consumers have started to read, which their fetches no longer show after a restart. Blocks.
     pub fn keep_starts(&self, starts: &impl Serialize) {
+        let Some(files) = self.files() else { return };
         let json = serde_json::to_vec(starts).map_err(io::Error::from);
-        self.report(json.and_then(|json| private::create_file(&self.dir.join(STARTS_FILE))?.write_all(&json)));
+        files.report(json.and_then(|json| private::create_file(&files.dir.join(STARTS_FILE))?.write_all(&json)));
     }
 
     /// Returns the kept starts, unless a crash has torn their file. Blocks.
     pub fn kept_starts<T: DeserializeOwned>(&self) -> Option<T> {
-        serde_json::from_slice(&fs::read(self.dir.join(STARTS_FILE)).ok()?).ok()
+        serde_json::from_slice(&fs::read(self.files()?.dir.join(STARTS_FILE)).ok()?).ok()
     }
 
     /// Returns the selected events, oldest first. Blocks.
@@ -195,6 +262,25 @@ impl History {
     }
 
     fn read_kind(&self, kind: Kind, query: &Query) -> io::Result<Vec<Event>> {
+        let mut events = Vec::new();
+        match &self.store {
+            Store::Files(files) => files.read(kind, query, &mut events)?,
+            Store::Memory(kinds) => query.select(kinds.lock().get(&kind).into_iter().flatten().rev(), &mut events),
+        }
+        events.reverse();
+        Ok(events)
+    }
+
+    fn append_now(&self, message: &str, host: Option<&str>) {
+        let details = [("version", env!("CARGO_PKG_VERSION"))].into_iter().chain(host.map(|host| ("host", host)));
+        let details = details.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        self.append(&[Event { at_ms: self.clock.wall(), message: message.to_owned(), details, by: None }]);
+    }
+}
+
+impl Files {
+    /// Adds the selected events of one kind to `events`, newest first.
+    fn read(&self, kind: Kind, query: &Query, events: &mut Vec<Event>) -> io::Result<()> {
         let files = {
             let _rotation = self.rotation.lock();
             kind.files(&self.dir).map(fs::File::open)
@@ -204,7 +290,6 @@ impl History {
         let mut name_start = name.map(serde_json::to_string).transpose()?.unwrap_or_default();
         // Without the closing quote, it also finds a group's internal topics.
         name_start.pop();
-        let mut events = Vec::new();
         for file in files {
             let mut bytes = Vec::new();
             match file {
@@ -215,18 +300,9 @@ impl History {
             let lines =
                 text.lines().rev().filter(|line| [&name_start, STARTED, STOPPED].iter().any(|it| line.contains(it)));
             // A power loss or a full disk can leave part of a line.
-            let parsed = lines.filter_map(|line| serde_json::from_str::<Event>(line).ok());
-            let recent = parsed.take_while(|event| query.since.is_none_or(|since| event.at_ms >= since));
-            let room = query.limit - events.len();
-            events.extend(recent.filter(|event| query.matches(event)).take(room));
+            query.select(lines.filter_map(|line| serde_json::from_str::<Event>(line).ok()), events);
         }
-        events.reverse();
-        Ok(events)
-    }
-
-    fn append_now(&self, message: &str) {
-        let details = [("version".to_owned(), env!("CARGO_PKG_VERSION").to_owned())].into();
-        self.append(&[Event { at_ms: self.clock.wall(), message: message.to_owned(), details, by: None }]);
+        Ok(())
     }
 
     /// Appends events of one kind. Each starts a new line, so a partly written one does not spoil the next.
@@ -289,7 +365,8 @@ mod tests {
         history.append(&[event(1, "quiet \"one\"", true)]);
         history.append(&(2..=7_000).map(|at_ms| event(at_ms, "busy", false)).collect::<Vec<_>>());
 
-        let bytes: u64 = fs::read_dir(&history.dir).unwrap().map(|file| file.unwrap().metadata().unwrap().len()).sum();
+        let bytes: u64 =
+            fs::read_dir(dir.path().join(DIR)).unwrap().map(|file| file.unwrap().metadata().unwrap().len()).sum();
         assert!((FILE_BYTES_MAX..2 * FILE_BYTES_MAX).contains(&bytes), "{bytes}");
         let of = |group: &str, limit| Query { group: Some(group.to_owned()), limit, ..Query::default() };
         assert_eq!(times(&history, &of("quiet \"one\"", 10)), [0, 1]);
@@ -325,7 +402,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let history = start(dir.path());
         history.append(&[event(1, "g", false), event(2, "g", false)]);
-        let [newer, _] = Kind::Automatic.files(&history.dir);
+        let [newer, _] = Kind::Automatic.files(&dir.path().join(DIR));
         let bytes = fs::read(&newer).unwrap();
         fs::write(&newer, [&bytes[..bytes.len() - 9], b"\0\xff"].concat()).unwrap();
         history.append(&[event(3, "g", false)]);

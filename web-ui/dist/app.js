@@ -452,8 +452,8 @@ group.protocol=streams`)}`;function D0(e){let{bootstrap:t,is_bootstrap_secured:n
     <div class="tiles">
       ${be("Groups",F(a),ge(s.members,"member"))}
       ${be("Need attention",F(c),c?"see the State column for the reason":"all groups are stable or empty",c?"warn":"")}
-      ${be("Total lag",F(s.lag),s.lag==null&&"not available on a gateway")}
-      ${be("Partition with highest lag",l?zt(l.topic,`${l.topic}-${l.partition}`):"\u2013",l?g`lag ${F(l.lag)} in group ${tr(l.group)}`:s.lag!=null&&"no lag","text")}
+      ${be("Total lag",F(s.lag))}
+      ${be("Partition with highest lag",l?zt(l.topic,`${l.topic}-${l.partition}`):"\u2013",l?g`lag ${F(l.lag)} in group ${tr(l.group)}`:"no lag","text")}
     </div>
     <section class="card">
       <header>

@@ -42,6 +42,8 @@ const STREAMS_COMMIT_IN_TESTS: &str = "Set it to 100 in tests, or wait for the o
 const NOT_COMMITTED: &str = "A client with the consumer's client.id has fetched all records, and has not committed \
     them. Clients fetch ahead, so the application may be slow or stuck. With enable.auto.commit, it commits what it has \
     taken every auto.commit.interval.ms (5 s by default).";
+const UNPROCESSED: &str = "The owner has not committed these records. It may be slow, stuck or restoring state. Kafka \
+    Streams commits only every commit.interval.ms (30 s by default without exactly-once).";
 const LATEST: &str = "With auto.offset.reset=latest, a consumer skips the records that were produced before its first \
     fetch, and may commit nothing for them. Wait for 'consuming' before you produce, or use 'earliest'. Until the \
     first commit, a rebalance can skip records too.";
@@ -69,6 +71,8 @@ enum Kind {
     OpenTransaction,
     NotFetched,
     NotCommitted,
+    /// One of the two above. A gateway does not see fetches.
+    Unprocessed,
     /// The group's offset is before the log start. This comes on top of another kind.
     Deleted,
 }
@@ -106,7 +110,7 @@ pub(crate) async fn causes(
     scope: Scope,
     is_examined: impl Fn(&InputPartition) -> bool,
 ) -> Result<Vec<LagCause>, Unavailable> {
-    if group.is_share_group() || super::is_gateway(handle) {
+    if group.is_share_group() {
         return Ok(Vec::new());
     }
     let mut partitions = partitions_to_read(handle, group, &BTreeSet::new());
@@ -127,11 +131,10 @@ pub(crate) async fn causes(
         if partition.position.pending_producer.is_none() || group.members.is_empty() {
             finding.kind = finding.kind_without_pending_commit(group);
         }
-        findings.extend(if scope == Scope::All {
-            Some(finding)
-        } else {
-            finding.if_overdue(group, handle.wall()).await
-        });
+        if finding.kind == Kind::NotFetched && super::is_gateway(handle) {
+            finding.kind = Kind::Unprocessed;
+        }
+        findings.extend(if scope == Scope::All { Some(finding) } else { finding.if_overdue(group, handle).await });
     }
     let uneven = if scope == Scope::Overdue { uneven_load(group, &findings, &partitions) } else { None };
 
@@ -158,6 +161,7 @@ pub(crate) async fn causes(
                 name_transaction(handle, OPEN_TRANSACTION, |state| state.topics.iter().any(has_partition)).await?
             }
             Kind::NotFetched => not_fetched(partition, fetch, handle.now()),
+            Kind::Unprocessed => UNPROCESSED.to_owned(),
             Kind::Deleted => deleted_unread(partition),
             Kind::NotCommitted => {
                 let is_streams = owner.is_some_and(|owner| is_kafka_streams(group, owner));
@@ -204,18 +208,19 @@ impl Finding<'_> {
 
     /// Returns `None` if the owner is merely working on the records. A busy application nearly always has an open
     /// transaction, which is therefore a cause only if it lasts.
-    async fn if_overdue(mut self, group: &GroupDescription, wall: TimestampMs) -> Option<Self> {
-        let partition = self.partition;
+    async fn if_overdue(mut self, group: &GroupDescription, handle: &Handle) -> Option<Self> {
+        let (partition, wall) = (self.partition, handle.wall());
         if self.kind == Kind::PendingCommit && partition.position.committed_at.is_some_and(|at| is_recent(at, wall)) {
             self.kind = self.kind_without_pending_commit(group);
         }
-        if self.kind == Kind::OpenTransaction && !partition.is_overdue(partition.bounds.last_stable_offset, wall).await
+        if self.kind == Kind::OpenTransaction
+            && !partition.is_overdue(partition.bounds.last_stable_offset, handle).await
         {
-            self.kind = Kind::NotCommitted;
+            self.kind = if super::is_gateway(handle) { Kind::Unprocessed } else { Kind::NotCommitted };
         }
-        let is_at_work = matches!(self.kind, Kind::PendingCommit | Kind::NotCommitted)
+        let is_at_work = matches!(self.kind, Kind::PendingCommit | Kind::NotCommitted | Kind::Unprocessed)
             || (self.kind == Kind::NotFetched && self.fetch.is_some());
-        (!is_at_work || partition.is_overdue(partition.start(), wall).await).then_some(self)
+        (!is_at_work || partition.is_overdue(partition.start(), handle).await).then_some(self)
     }
 }
 
@@ -229,7 +234,9 @@ fn uneven_load(group: &GroupDescription, findings: &[Finding<'_>], all: &[InputP
     let other_count = u64::try_from(instances.len()).ok()?.checked_sub(1).filter(|count| *count > 0)?;
 
     let mut by_instance = BTreeMap::<String, Vec<&Finding<'_>>>::new();
-    let is_slow = |it: &&Finding<'_>| it.fetch.is_some() && matches!(it.kind, Kind::NotFetched | Kind::NotCommitted);
+    let is_slow = |it: &&Finding<'_>| {
+        it.kind == Kind::Unprocessed || (it.fetch.is_some() && matches!(it.kind, Kind::NotFetched | Kind::NotCommitted))
+    };
     for finding in findings.iter().filter(is_slow) {
         by_instance.entry(instance_of(finding.owner?)).or_default().push(finding);
     }

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::call::Call;
 use crate::history;
-use crate::lag::InputPartition;
+use crate::lag::{InputPartition, REFRESH_TIMEOUT};
 
 /// The number of administrative changes in an explanation.
 const CHANGES_MAX: usize = 5;
@@ -37,6 +37,7 @@ pub async fn explain(call: &Call<'_>, running: &Running, group: &str) -> Result<
 
 /// Looks up a group. The error for an unknown one has hints.
 pub(crate) async fn find(call: &Call<'_>, handle: &Handle, group: &str) -> Result<GroupDescription, ExplainError> {
+    let _ = handle.refresh_offsets(group, REFRESH_TIMEOUT).await;
     if let Some(description) = query_group(handle, group).await? {
         return Ok(description);
     }

@@ -10,8 +10,8 @@ use super::route::{Access, Content, Response, Route, Verb, error, text};
 use super::shared;
 
 const INTRODUCTION: &str = "The API on the broker's HTTP address, which `--http` sets. A gateway serves the health \
-    checks, the metrics, the explanations, and the waits for `stable` and `empty`. The schema registry has its own \
-    listener and Confluent's API.\n\n\
+    checks, the metrics, the explanations, the history, and the waits for a group except `consuming`. The schema \
+    registry has its own listener and Confluent's API.\n\n\
     Path parameters are percent-encoded. In a query string, `+` is a space, and the last value of a repeated \
     parameter applies. Both must decode to UTF-8. Unknown query parameters are rejected, except by `/metrics` and \
     the health checks.\n\n\

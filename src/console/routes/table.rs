@@ -77,7 +77,7 @@ pub static ROUTES: &[Route] = &[
         .parameters(&[&history::GROUP, &history::TOPIC, &history::AGE, &history::MIN_AGE, &history::LIMIT, &history::EXPAND])
         .responses(&[
             json(200, "EventList", "The events."),
-            error(400, "A parameter is invalid, or this is a gateway."),
+            error(400, "A parameter is invalid."),
             error(503, "The broker is starting, or the history cannot be read."),
         ]),
     // Waits.
@@ -86,7 +86,7 @@ pub static ROUTES: &[Route] = &[
         .parameters(&[&GROUP, &waits::GOAL, &waits::MEMBERS, &waits::ONLY_TOPIC, &waits::TIMEOUT])
         .responses(&[
             json(200, "GroupReached", "The group has reached the state."),
-            error(400, "A parameter is invalid, or a gateway was asked for `consuming` or `caught-up`."),
+            error(400, "A parameter is invalid, or a gateway was asked for `consuming`."),
             WAIT_TIMED_OUT,
             WAIT_STOPPED,
             WAIT_REJECTED,

@@ -4,12 +4,11 @@
 //! Each sample reads for a limited time. The positions that have stood still the longest go first.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 use streamkeeper_base::memory::Share;
 use streamkeeper_base::types::{Offset, TimestampMs, TopicName, TopicPartition};
-use streamkeeper_log::{Logs, NextRecords};
+use streamkeeper_log::NextRecords;
 use streamkeeper_node::Handle;
 use streamkeeper_node::blocking::run_blocking;
 use streamkeeper_platform::budget::in_place;
@@ -99,8 +98,8 @@ impl Ages {
         let is_large = sample.is_large();
         let queue = in_place(is_large, || self.replace_positions(unread));
         if !queue.is_empty() {
-            let logs = Arc::clone(handle.logs());
-            let read = run_blocking(move || read_some(&logs, queue)).await.unwrap_or_default();
+            let handle = handle.clone();
+            let read = run_blocking(move || read_some(&handle, queue)).await.unwrap_or_default();
             for (key, entry) in read {
                 self.entries.insert(key, Entry { waits_since: self.sample_number, ..entry });
             }
@@ -156,16 +155,15 @@ impl Ages {
 }
 
 /// Reads for the first entries of `queue`, until the time is up, and returns those entries.
-fn read_some(logs: &Logs, queue: Vec<(Key, Entry)>) -> Vec<(Key, Entry)> {
+fn read_some(handle: &Handle, queue: Vec<(Key, Entry)>) -> Vec<(Key, Entry)> {
     let deadline = Instant::now() + READ_TIME;
     let mut read = Vec::new();
     for (key, mut entry) in queue {
-        if let Some(log) = logs.get(key.0) {
-            let last_stable = log.bounds().last_stable_offset;
-            // After an error, a later sample tries again. Fetches report corruption.
-            if let Ok(next) = log.next_records(entry.next.offset) {
-                entry = Entry { next, last_stable, ..entry };
-            }
+        // After an error, a later sample tries again. Fetches report corruption.
+        if let Some(bounds) = handle.bounds(key.0)
+            && let Some(next) = handle.next_records(key.0, entry.next.offset)
+        {
+            entry = Entry { next, last_stable: bounds.last_stable_offset, ..entry };
         }
         read.push((key, entry));
         if Instant::now() >= deadline {

@@ -19,14 +19,14 @@ impl Sampler {
             None => out.family(sampled::SAMPLE_AGE).add_unlabelled(-1),
             Some(sample) => {
                 out.family(sampled::SAMPLE_AGE).add_unlabelled(sample.taken_at.elapsed().as_millis());
-                if !self.is_without_logs {
-                    add_group_lag_metrics(&mut out, &sample);
-                    add_broker_metrics(&mut out, &sample);
-                }
+                add_group_lag_metrics(&mut out, &sample);
                 add_group_metrics(&mut out, &sample);
                 add_streams_metrics(&mut out, &sample);
-                add_log_metrics(&mut out, &sample);
-                add_topic_metrics(&mut out, &sample);
+                if !self.is_without_logs {
+                    add_broker_metrics(&mut out, &sample);
+                    add_log_metrics(&mut out, &sample);
+                    add_topic_metrics(&mut out, &sample);
+                }
             }
         }
         out.finish()

@@ -38,13 +38,13 @@ const RECENTLY_VIEWED_MAX: usize = 16;
 pub(super) struct Sampler {
     latest: watch::Sender<Option<Arc<Sample>>>,
     history: Mutex<SampleHistory>,
-    /// Set in a gateway, which has no data on topics, records or lag.
+    /// Set in a gateway, which knows no records, and only the bounds of the groups' input topics.
     pub(super) is_without_logs: bool,
     recently_viewed: Mutex<VecDeque<GroupId>>,
 }
 
 impl Sampler {
-    /// Creates the sampler of a gateway, which samples only groups.
+    /// Creates the sampler of a gateway, which samples only groups and their lag.
     pub(super) fn for_gateway() -> Self {
         Self { is_without_logs: true, ..Self::default() }
     }
@@ -86,7 +86,7 @@ impl Sampler {
         let sample = self.latest();
         let sampled = sample.as_ref().and_then(|sample| sample.group(&stats.id));
         let known_starts = sampled.map(|sampled| sampled.starts.clone()).unwrap_or_default();
-        let mut group = GroupSample::of(stats, known_starts, topics, handle.logs(), handle.now());
+        let mut group = GroupSample::of(stats, known_starts, topics, handle, handle.now());
         group.lag_ms = sampled.and_then(|sampled| if group.lag() == Some(0) { Some(0) } else { sampled.lag_ms });
         group
     }
@@ -113,7 +113,7 @@ impl Sampler {
         loop {
             let recently_viewed = Vec::from(self.recently_viewed.lock().clone());
             let mut pause = PAUSE_MIN;
-            let image = if self.is_without_logs { Arc::default() } else { running.handle.image() };
+            let image = running.handle.image();
             // If sampling fails, the previous sample remains and its reported age grows.
             let result = Sample::take(
                 &running.handle,

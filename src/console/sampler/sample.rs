@@ -8,7 +8,7 @@ use streamkeeper_base::types::{
     CollectMap, GroupId, MetadataImage, TimestampMs, TopicId, TopicImage, TopicName, TopicPartition,
 };
 use streamkeeper_broker::{ConnectionRegistry, lookups};
-use streamkeeper_log::{Logs, Traffic};
+use streamkeeper_log::Traffic;
 use streamkeeper_node::{Call, Handle, Unavailable};
 use streamkeeper_platform::budget::in_place;
 use streamkeeper_state::coordinator::members::departures::Stall;
@@ -17,6 +17,7 @@ use tokio::time::Instant;
 
 use super::ages::{self, Ages, Unread};
 use super::starts::{FirstFetches, KeptStarts, Starts};
+use crate::explain::is_gateway;
 use crate::lag::PartitionLag;
 use crate::members::instance_name;
 
@@ -88,7 +89,7 @@ pub(crate) struct TopicLag {
 /// The logs of a topic.
 #[derive(Debug)]
 pub(crate) struct TopicSample {
-    /// Indexed by partition number.
+    /// Sorted by partition. A gateway leaves out those whose bounds it does not know.
     pub(crate) partitions: Vec<LogSample>,
     pub(super) id: TopicId,
     pub(super) traffic: Traffic,
@@ -120,7 +121,7 @@ impl Sample {
     ) -> Result<Self, Unavailable> {
         let counts = image.topics.values().map(|topic| usize::try_from(topic.partition_count).unwrap_or(0));
         let weight = PARTITION_WEIGHT * (image.topics.len() + counts.sum::<usize>());
-        let topics = image.topics.iter().map(|(name, topic)| (name.clone(), TopicSample::of(handle.logs(), topic)));
+        let topics = image.topics.iter().map(|(name, topic)| (name.clone(), TopicSample::of(handle, topic)));
         let topics = in_place(weight > LARGE_WEIGHT, || topics.collect_map());
         let lookups = connections.lookups.all();
         let fetch_sequence = connections.fetches.last_sequence();
@@ -153,7 +154,7 @@ impl Sample {
                 sample.weight += stats.weight;
                 let previous = previous_sample.and_then(|previous| previous.group(&stats.id));
                 let known_starts = first_fetches.starts_of(&stats, previous.map(|it| &it.starts), image, sample.now);
-                let mut group = GroupSample::of(stats, known_starts, &sample.topics, handle.logs(), sample.now);
+                let mut group = GroupSample::of(stats, known_starts, &sample.topics, handle, sample.now);
                 group.instance_lags = group.lag_by_instance(&sample.topics);
                 group.paused_retention = group.retention_of_paused(handle, image, &sample.topics);
                 group.stats.inputs.iter_mut().for_each(|input| input.positions = Vec::new());
@@ -207,7 +208,7 @@ impl GroupSample {
         stats: GroupStats,
         known_starts: Starts,
         topics: &BTreeMap<TopicName, TopicSample>,
-        logs: &Logs,
+        handle: &Handle,
         now: TimestampMs,
     ) -> Self {
         let mut group = Self {
@@ -222,7 +223,7 @@ impl GroupSample {
         };
         let inputs = group.stats.inputs.iter();
         group.topics =
-            inputs.filter_map(|input| group.topic_lag(input, topics.get(&input.topic.name)?, logs)).collect();
+            inputs.filter_map(|input| group.topic_lag(input, topics.get(&input.topic.name)?, handle)).collect();
         let mut loops = std::mem::take(&mut group.stats.findings.crash_loops);
         loops.retain(|stall| !group.has_skipped(stall));
         group.stats.findings.crash_loops = loops;
@@ -254,7 +255,9 @@ impl GroupSample {
         topics: &BTreeMap<TopicName, TopicSample>,
     ) -> Vec<(i64, f64)> {
         let mut retention = Vec::new();
-        for InputTopic { topic, positions } in self.stats.inputs.iter().filter(|_| !self.stats.holds.is_empty()) {
+        // A gateway does not know the topics' retention.
+        let is_relevant = !self.stats.holds.is_empty() && !is_gateway(handle);
+        for InputTopic { topic, positions } in self.stats.inputs.iter().filter(|_| is_relevant) {
             let config = TopicConfig::from_metadata(handle.config(), image, topic);
             let Some(logs) = topics.get(&topic.name).filter(|_| config.is_delete()) else { continue };
             let paused = positions.iter().filter(|it| self.stats.holds.pauses(&topic.name, it.partition));
@@ -292,15 +295,14 @@ impl GroupSample {
         &self,
         InputTopic { topic, positions }: &InputTopic,
         sampled: &TopicSample,
-        logs: &Logs,
+        handle: &Handle,
     ) -> Option<TopicLag> {
         let mut partitions = Vec::with_capacity(positions.len());
         partitions.extend(positions.iter().filter_map(|position| self.partition_lag(sampled, position)));
         let committed = || partitions.iter().filter_map(|lag| Some((lag.partition, lag.committed?)));
         // The logs may have been sampled before the commit, so only the current log end is proof.
         let current_end = |partition| {
-            let log = logs.get(TopicPartition { topic_id: topic.id, partition });
-            log.map_or(0, |log| log.bounds().high_watermark.0)
+            handle.bounds(TopicPartition { topic_id: topic.id, partition }).map_or(i64::MAX, |it| it.high_watermark.0)
         };
         let is_beyond_end = |&(partition, offset): &(i32, i64)| {
             sampled.log(partition).is_some_and(|log| offset > log.end) && offset > current_end(partition)
@@ -350,25 +352,30 @@ impl GroupSample {
 
 impl TopicSample {
     /// Samples the current state of a topic's logs.
-    pub(crate) fn of(logs: &Logs, topic: &TopicImage) -> Self {
+    pub(crate) fn of(handle: &Handle, topic: &TopicImage) -> Self {
         let mut traffic = Traffic::default();
-        let partitions = (0..topic.partition_count).map(|partition| {
-            let log = logs.get(TopicPartition { topic_id: topic.id, partition });
-            if let Some(log) = &log {
-                log.traffic.add_to(&mut traffic);
-            }
-            let (bounds, bytes, rewrite_count) =
-                log.map(|log| (log.bounds(), log.size_bytes(), log.rewrite_count())).unwrap_or_default();
+        let partitions = (0..topic.partition_count).filter_map(|partition| {
+            let id = TopicPartition { topic_id: topic.id, partition };
+            let (bounds, bytes, rewrite_count) = match handle.logs().get(id) {
+                Some(log) => {
+                    log.traffic.add_to(&mut traffic);
+                    (log.bounds(), log.size_bytes(), log.rewrite_count())
+                }
+                None => (handle.bounds(id)?, 0, 0),
+            };
             let start = bounds.log_start.0;
             let end = bounds.high_watermark.0;
             let last_stable = bounds.last_stable_offset.0;
-            LogSample { partition, start, end, last_stable, bytes, rewrite_count }
+            Some(LogSample { partition, start, end, last_stable, bytes, rewrite_count })
         });
         Self { partitions: partitions.collect(), id: topic.id, traffic }
     }
 
     pub(crate) fn log(&self, partition: i32) -> Option<&LogSample> {
-        self.partitions.get(usize::try_from(partition).ok()?)
+        let at_index = self.partitions.get(usize::try_from(partition).ok()?).filter(|log| log.partition == partition);
+        at_index.or_else(|| {
+            self.partitions.get(self.partitions.binary_search_by_key(&partition, |log| log.partition).ok()?)
+        })
     }
 
     /// The total size of the topic's logs.

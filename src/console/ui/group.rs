@@ -18,8 +18,8 @@ use streamkeeper_state::coordinator::{Details, GroupDescription};
 
 use super::to_json;
 use crate::call::Call;
+use crate::explain::Explanation;
 use crate::explain::report::{self, ExplainError};
-use crate::explain::{Explanation, is_gateway};
 use crate::history::{LIMIT_MAX, fold, line};
 use crate::members::instance_name;
 use crate::parameters::{Parameter, ParameterValue, invalid};
@@ -75,7 +75,7 @@ pub struct PartitionRow {
     pub topic: TopicName,
     pub partition: i32,
     pub offset: Option<i64>,
-    /// `None` in a gateway.
+    /// `None` if a gateway does not know it.
     pub end: Option<i64>,
     pub lag: Option<i64>,
     /// The members assigned to the partition, as indexes into the explanation's members.
@@ -111,8 +111,7 @@ pub(crate) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
 
     let labels = ui.labels.lock().of(&description);
     let GroupDescription { stats, members, details, .. } = description;
-    let topics =
-        stats.inputs.iter().map(|input| (input.topic.name.clone(), TopicSample::of(handle.logs(), &input.topic)));
+    let topics = stats.inputs.iter().map(|input| (input.topic.name.clone(), TopicSample::of(handle, &input.topic)));
     let topics = topics.collect_map();
     let group = ui.sampler.current(stats, &topics, handle);
     let streams = match details {
@@ -120,7 +119,7 @@ pub(crate) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
         _ => None,
     };
 
-    let mut rows = partition_rows(&group, &members, &topics, !is_gateway(handle));
+    let mut rows = partition_rows(&group, &members, &topics);
     let uncommitted_partitions = rows.iter().filter(|row| is_missing_from_lag(row, &topics)).count();
     rows.retain(|row| list_query.matches(&format!("{}-{}", row.topic, row.partition)));
     if order == PartitionOrder::Lag {
@@ -165,7 +164,6 @@ fn partition_rows(
     group: &GroupSample,
     members: &[Member],
     topics: &BTreeMap<TopicName, TopicSample>,
-    has_logs: bool,
 ) -> Vec<PartitionRow> {
     let mut owners = BTreeMap::<(&str, i32), Vec<usize>>::new();
     for (index, member) in members.iter().enumerate() {
@@ -182,7 +180,7 @@ fn partition_rows(
             topic: topic.name.clone(),
             partition,
             offset: position.offset,
-            end: logs.log(partition).filter(|_| has_logs).map(|log| log.end),
+            end: logs.log(partition).map(|log| log.end),
             lag: group.partition_lag(logs, position).map(|partition| partition.lag),
             members: owners.remove(&(topic.name.as_str(), partition)).unwrap_or_default(),
             trail: Vec::new(),

@@ -59,7 +59,7 @@ pub struct GroupList {
     pub members: usize,
     /// The number of groups that need attention.
     pub troubled: usize,
-    /// The total lag. `None` in a gateway.
+    /// The total lag. `None` in a gateway of version 0.6 or earlier.
     pub lag: Option<i64>,
     /// The partition with the highest lag in any group, or `None` if no group has lag.
     pub worst: Option<HighestLag>,
@@ -126,9 +126,6 @@ pub(crate) async fn list(call: &Call<'_>) -> Result<Bytes, HttpError> {
         with_totals(rows, &sample, &history, handle)
     };
     list.hints = warnings::about_blocked_clients(&ui.connections.lookups.all(), &handle.image());
-    if ui.sampler.is_without_logs {
-        list.lag = None;
-    }
     let _ = tokio::time::timeout(EXPLAIN_TIMEOUT, add_causes(&mut list.groups.rows, call, &running)).await;
     to_json(&list)
 }

@@ -71,7 +71,7 @@ pub(crate) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let sample = ui.sample().await?;
     let image = handle.image();
     let topic = image.topic(&name).ok_or_else(|| HttpError::not_found(format!("topic {name} does not exist")))?;
-    let logs = TopicSample::of(handle.logs(), topic);
+    let logs = TopicSample::of(handle, topic);
 
     let mut group_lags = Vec::new();
     for group in &sample.groups {

@@ -16,7 +16,7 @@ use super::consuming::ConsumingCheck;
 use super::goals::{Goal, GroupWait, Requirement};
 use super::inputs::InputTopics;
 use super::reasons::{self, format_list};
-use crate::explain::{nearest_group, query_group, state_reason, unknown_group, wait_texts};
+use crate::explain::{is_gateway, nearest_group, query_group, state_reason, unknown_group, wait_texts};
 use crate::lag::InputPartition;
 use crate::readiness::pending_moves;
 
@@ -31,7 +31,14 @@ pub(super) async fn check(
     (wait, topic): (GroupWait, Option<&str>),
     consuming: &mut ConsumingCheck,
     inputs: &mut InputTopics,
+    time_left: Duration,
 ) -> Result<CheckResult, Unavailable> {
+    let timeout = time_left.clamp(UPSTREAM_TIMEOUT_MIN, UPSTREAM_TIMEOUT_MAX);
+    if wait.goal == Goal::CaughtUp
+        && let Err(reason) = handle.refresh_offsets(id, timeout).await
+    {
+        return Ok(CheckResult::NotMet(format!("the gateway cannot read the offsets of {id}: {reason}")));
+    }
     let Some(group) = &query_group(handle, id).await? else {
         if wait.goal != Goal::Empty {
             return Ok(CheckResult::NotMet(unknown_group(handle, id)));
@@ -132,6 +139,10 @@ async fn describe_lag(
         return Some(reasons::no_offsets(group.id()));
     }
     let whole_topics = match only_topic {
+        // A gateway samples only the topics of the topology.
+        Some(name) if is_gateway(handle) && !inputs.topics(group, &image).contains(name) => {
+            return Some(format!("{} does not read {name}", group.id()));
+        }
         Some(name) if image.topic(name).is_none() => return Some(reasons::no_topic(name)),
         Some(name) => BTreeSet::from([name.into()]),
         None if rebalance.is_some() => inputs.topics(group, &image),
@@ -158,7 +169,7 @@ pub(crate) fn partitions_to_read(
     let mut partitions = InputPartition::all_of(handle, &group.stats);
     for topic in whole_topics.iter().filter_map(|name| image.topic(name)) {
         let positions = (0..topic.partition_count).map(|partition| Position { partition, ..Position::default() });
-        partitions.extend(positions.map(|position| InputPartition::new(handle, topic, position)));
+        partitions.extend(positions.filter_map(|position| InputPartition::new(handle, topic, position)));
     }
     // The sort is stable, so a partition keeps the group's own position.
     partitions.sort_by_key(|partition| (partition.topic.clone(), partition.id));

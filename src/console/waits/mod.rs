@@ -192,7 +192,8 @@ async fn check(
 ) -> Result<CheckResult, Unavailable> {
     match condition {
         WaitCondition::Group { group, wait, topic } => {
-            let result = groups::check(&running.handle, group, (*wait, topic.as_deref()), consuming, inputs).await?;
+            let result =
+                groups::check(&running.handle, group, (*wait, topic.as_deref()), consuming, inputs, time_left).await?;
             if wait.goal == Goal::Empty
                 && matches!(result, CheckResult::Met(_))
                 && let Some(template) = &running.upstream

@@ -101,7 +101,7 @@ pub fn topic_condition(call: &Call<'_>) -> Result<WaitCondition, HttpError> {
 async fn wait(call: &Call<'_>, condition: WaitCondition) -> HttpResult {
     let context = call.context;
     let needs_logs = match &condition {
-        WaitCondition::Group { wait, .. } => matches!(wait.goal, Goal::CaughtUp | Goal::Consuming),
+        WaitCondition::Group { wait, .. } => wait.goal == Goal::Consuming,
         WaitCondition::Records { .. } => true,
     };
     if context.ui.sampler.is_without_logs && needs_logs {

@@ -1,6 +1,6 @@
-//! `DescribeConfigs` and `IncrementalAlterConfigs`. The gateway stores the `streams.*` group configs, and the upstream
-//! cluster stores all others. The cluster also gets a copy of those that it accepts, which applies once the application moves
-//! off the gateway. It alone has the configs of its own running streams groups.
+//! `DescribeConfigs` and `IncrementalAlterConfigs`. The gateway stores a group's holds and `streams.*` configs, and the upstream
+//! cluster stores all others. The cluster also gets the `streams.*` configs that it accepts, for when the application moves off
+//! the gateway. It alone has the configs of its own running streams groups.
 //!
 //! To authorize a client, the gateway sends a probe on the client's connection: a request for the same group's configs
 //! that changes nothing. Before Kafka 4.0, the upstream cluster has no group configs and rejects that probe. The
@@ -30,7 +30,7 @@ const GROUP_SOURCE: i8 = 8;
 const DESCRIBED_GROUPS_MAX: usize = 10_000;
 
 fn is_streams_config(key: &str) -> bool {
-    GroupConfig::released_name(key).starts_with("streams.")
+    GroupConfig::released_name(key).starts_with("streams.") || key == streamkeeper_base::types::holds::HOLDS_CONFIG
 }
 
 /// Returns the request that sets a group's config, or deletes it.

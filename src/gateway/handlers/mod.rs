@@ -7,6 +7,7 @@ mod groups;
 mod internal_topics;
 mod members;
 mod offsets;
+mod resets;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -69,7 +70,7 @@ macro_rules! handlers {
 handlers! {
     StreamsGroupHeartbeat => heartbeat,
     StreamsGroupTopologyDescriptionUpdate => update_topology_description,
-    OffsetCommit => commit_offsets,
+    OffsetCommit => commit_or_reset,
     TxnOffsetCommit => commit_offsets,
     OffsetFetch => fetch_offsets,
     OffsetDelete => delete_offsets,

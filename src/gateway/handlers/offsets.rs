@@ -14,10 +14,12 @@ use streamkeeper_protocol::messages::offset_delete_response::{
 use streamkeeper_protocol::messages::{
     OffsetCommitRequest, OffsetDeleteRequest, OffsetDeleteResponse, OffsetFetchRequest, TxnOffsetCommitRequest,
 };
+use streamkeeper_protocol::versions::OFFSET_FETCH_BATCHED_SINCE;
 use streamkeeper_protocol::{Exchange, Response, StrBytes, message};
 use streamkeeper_state::coordinator::remote::{self, GatewayNews, GatewayQuery, GroupStatus};
 
-use super::{HandlerResult, Session, check_code};
+use super::resets::MayBeLate;
+use super::{Groups, HandlerResult, Session, UNEXPECTED_REPLY, check_code};
 use crate::error::is_membership_fenced;
 
 /// Maximum number of attempts for a commit. A fenced commit is retried under a new static membership. After the last
@@ -25,7 +27,7 @@ use crate::error::is_membership_fenced;
 const ATTEMPTS_MAX: usize = 3;
 
 /// A request that commits offsets: `OffsetCommit` or `TxnOffsetCommit`.
-pub(super) trait Commit: Exchange<Response: Into<Response>> + Sized {
+pub(super) trait Commit: Exchange<Response: Into<Response>> + MayBeLate + Sized {
     /// The first version with a `group_instance_id` field.
     const INSTANCE_ID_SINCE: i16;
 
@@ -107,6 +109,9 @@ impl Session<'_> {
                 let producer = GatewayNews::Producer { member, transactional_id, connection: self.connection };
                 gateway.coordinator.tell(group, producer).await;
             }
+            let late = gateway.coordinator.late_offsets(request.offsets()).await?;
+            let mut forwarded = request.as_member(&held.member);
+            forwarded.remove(&late)?;
             // Abandon the commit if the client has disconnected. Forwarding it could overwrite a newer commit that was
             // acknowledged on another connection.
             if self.broker.client_closed.is_cancelled() {
@@ -114,7 +119,8 @@ impl Session<'_> {
             }
 
             in_flight.rejoin_on_drop = true;
-            let response = self.call_broker(&request.as_member(&held.member), self.version).await?;
+            let mut response = self.call_broker(&forwarded, self.version).await?;
+            C::acknowledge(&mut response, late);
             let errors = C::errors(&response);
             let is_fenced = errors.iter().copied().any(is_membership_fenced);
             in_flight.rejoin_on_drop = is_fenced || errors.into_iter().any(may_still_apply);
@@ -125,35 +131,29 @@ impl Session<'_> {
         Err(ErrorCode::CoordinatorLoadInProgress.into())
     }
 
-    /// Validates the member id and epoch locally, and forwards the request without them, because the upstream cluster
-    /// does not know the member. The upstream cluster checks the permissions.
+    /// Forwards the request without its member id and epoch, because the upstream cluster does not know the member. The
+    /// upstream cluster checks the permissions. The local coordinator validates the member, and notes that it has read
+    /// the offsets of a reset.
     pub(super) async fn fetch_offsets(&mut self, request: &OffsetFetchRequest) -> HandlerResult {
-        let coordinator = &self.gateway.coordinator;
-        let ids = request.groups.iter().map(|group| group.group_id.clone()).collect();
-        let statuses = coordinator.group_statuses(ids).await?;
-
-        let mut upstream_request = request.clone();
-        let mut validations = Vec::new();
-        for (group, status) in upstream_request.groups.iter_mut().zip(statuses) {
-            let is_from_member = group.member_id.is_some() || group.member_epoch >= 0;
-            if status == GroupStatus::Live && is_from_member {
-                let member = group.member_id.take();
-                let epoch = std::mem::replace(&mut group.member_epoch, -1);
-                let query = GatewayQuery::ValidateFetch { group: group.group_id.clone(), member, epoch };
-                validations.push((group.group_id.clone(), query));
-            }
-        }
-        if validations.is_empty() {
+        let mut ids: Vec<_> = request.groups.iter().map(|group| group.group_id.clone()).collect();
+        ids.extend((self.version < OFFSET_FETCH_BATCHED_SINCE).then(|| request.group_id.clone()));
+        let statuses = self.gateway.coordinator.group_statuses(ids).await?;
+        if !statuses.contains(&GroupStatus::Live) {
             return Ok(None);
         }
 
-        let mut response = self.call_broker(&upstream_request, self.version).await?;
-        let mut rejected = BTreeMap::new();
-        for (group, query) in validations {
-            if let Err(code) = coordinator.validate(query).await {
-                rejected.insert(group, code);
-            }
+        let (mut upstream_request, mut local_request) = (request.clone(), request.clone());
+        local_request.groups.clear();
+        for (group, _) in upstream_request.groups.iter_mut().zip(statuses).filter(|(_, it)| *it == GroupStatus::Live) {
+            local_request.groups.push(group.clone());
+            (group.member_id, group.member_epoch) = (None, -1);
         }
+        let mut response = self.call_broker(&upstream_request, self.version).await?;
+        let Response::OffsetFetch(local) = self.call_coordinator(Groups::OffsetFetch, local_request).await? else {
+            return Err(UNEXPECTED_REPLY.into());
+        };
+        let errors = local.groups.iter().filter_map(|it| Some((&it.group_id, check_code(it.error_code).err()?)));
+        let rejected: BTreeMap<_, _> = errors.collect();
         for result in response.groups.iter_mut().filter(|entry| entry.error_code == 0) {
             if let Some(code) = rejected.get(&result.group_id) {
                 result.error_code = code.code();
@@ -182,7 +182,7 @@ impl Session<'_> {
 
     /// Whether `group` is a streams group with members. If the group is empty, this also releases its static
     /// membership, which would otherwise block admin requests.
-    async fn is_live(&self, group: &str) -> Result<bool, ErrorCode> {
+    pub(super) async fn is_live(&self, group: &str) -> Result<bool, ErrorCode> {
         let status = self.gateway.coordinator.group_status(group).await?;
         if status == GroupStatus::Empty {
             self.gateway.memberships.leave_if_empty(group).await;
@@ -193,7 +193,7 @@ impl Session<'_> {
 
 /// Whether a commit that failed with `code` may still take effect, because the upstream coordinator may have written it
 /// without having replicated it yet.
-fn may_still_apply(code: ErrorCode) -> bool {
+pub(super) fn may_still_apply(code: ErrorCode) -> bool {
     matches!(
         code,
         ErrorCode::RequestTimedOut

@@ -6,6 +6,7 @@ mod cluster;
 mod member;
 mod native;
 mod process;
+mod resets;
 mod scenarios;
 mod sim;
 mod world;

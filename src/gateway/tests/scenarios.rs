@@ -21,7 +21,7 @@ use super::world::{GROUP, TOPIC, World};
 const OK: Option<ErrorCode> = Some(ErrorCode::None);
 
 /// Starts an active gateway, a standby gateway, and a member that owns all tasks.
-async fn setup() -> (Arc<World>, [Arc<GatewayProcess>; 2], Member) {
+pub(super) async fn setup() -> (Arc<World>, [Arc<GatewayProcess>; 2], Member) {
     let world = World::new(1, true).await;
     let east = GatewayProcess::start(&world, "east");
     east.wait_until_active().await;

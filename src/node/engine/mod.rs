@@ -8,6 +8,7 @@ pub(crate) mod offsets_topic;
 pub(crate) mod remote;
 mod shares;
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -48,9 +49,11 @@ pub struct Cluster {
     pub(crate) registry: MachineState<SchemaRegistry>,
     pub partitions: MachineState<PartitionStates>,
     pub(crate) share_partitions: MachineState<SharePartitions>,
+    /// In a gateway, the sampled offsets of the logs in its cluster.
+    remote_logs: BTreeMap<TopicPartition, Range<i64>>,
     offsets_subscription: Option<offsets_topic::Subscription>,
     /// Where a gateway takes the transactions of dead members.
-    pub(crate) abandoned: Option<tokio::sync::mpsc::UnboundedSender<TransactionalId>>,
+    pub(crate) abandoned: Option<tokio::sync::mpsc::Sender<TransactionalId>>,
     /// The updates of the logs that the runtime has not taken yet.
     updates: Vec<Update>,
     /// The LSNs of the last images that the runtime has taken.
@@ -116,7 +119,7 @@ impl Extension for Cluster {
     }
 
     fn aborts_elsewhere(&self, id: &TransactionalId) -> bool {
-        self.abandoned.as_ref().is_some_and(|abandoned| abandoned.send(id.clone()).is_ok())
+        self.abandoned.as_ref().is_some_and(|abandoned| abandoned.try_send(id.clone()).is_ok())
     }
 
     fn read<E: Encoded>(key: Key, value: Option<E>) -> Result<Option<Record>, E::Error> {
@@ -216,11 +219,12 @@ impl Extension for Cluster {
     }
 
     fn log_offsets(&self, _: &Env, partition: TopicPartition) -> Range<i64> {
-        shares::offsets_of(&self.partitions.hard, partition)
+        let sampled = self.remote_logs.get(&partition).cloned();
+        sampled.unwrap_or_else(|| shares::offsets_of(&self.partitions.hard, partition))
     }
 
     fn end_of_records(&self, partition: TopicPartition) -> Option<i64> {
-        Some(self.partitions.hard.end_of_records(partition).0)
+        self.remote_logs.is_empty().then(|| self.partitions.hard.end_of_records(partition).0)
     }
 
     fn end_of_copies(&self, env: &Env, partition: TopicPartition, since: Option<i32>) -> i64 {

@@ -1,12 +1,13 @@
 //! The inputs that only the gateway's engine receives, and how they are processed.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
-use streamkeeper_base::types::{GroupId, Lsn, TopicId, TopicName};
+use streamkeeper_base::types::{GroupId, Lsn, TopicId, TopicName, TopicPartition};
 use streamkeeper_protocol::Response;
 use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
 use streamkeeper_runtime::engine::OutgoingReply;
-use streamkeeper_state::coordinator::remote::{GatewayNews, GatewayQuery};
+use streamkeeper_state::coordinator::remote::{GatewayNews, GatewayQuery, SampledOffsets};
 use streamkeeper_state::coordinator::streams::TopicOffsets;
 use streamkeeper_state::metadata::{self, TopicValue};
 use streamkeeper_state::{ReplyTo, RequestContext, coordinator};
@@ -24,10 +25,12 @@ pub type TopicChanges = Vec<(TopicName, Option<(TopicId, i32)>)>;
 pub enum Input {
     /// Updates the topic metadata. The metadata comes from the other cluster and is not journaled.
     Topics(TopicChanges),
+    /// Updates the copy of the committed offsets, and the offsets of these logs.
+    Offsets(SampledOffsets, Vec<(TopicPartition, Range<i64>)>),
     /// A streams group heartbeat. The reply lists the internal topics to create. The caller must create them and report
     /// the result.
     Heartbeat(RequestContext<StreamsGroupHeartbeatRequest>, TopicOffsets),
-    /// A read-only query about groups.
+    /// A query about groups, which writes no record.
     Query(ReplyTo, GatewayQuery),
     News(GroupId, GatewayNews),
     /// Commits an empty journal entry and replies once it is durable. The reply proves that this runtime still owned
@@ -38,6 +41,10 @@ pub enum Input {
 pub(super) fn step_remote(engine: &mut Engine, input: Input, step: &mut Step) {
     match input {
         Input::Topics(changes) => update_topics(engine, changes),
+        Input::Offsets(committed, logs) => {
+            engine.extension.remote_logs.extend(logs);
+            copy_offsets(engine, committed, step);
+        }
         Input::Heartbeat(context, offsets) => remote_heartbeat(engine, context, &offsets, step),
         Input::Query(to, query) => remote_query(engine, to, &query, step),
         Input::News(group, news) => {
@@ -52,6 +59,15 @@ pub(super) fn step_remote(engine: &mut Engine, input: Input, step: &mut Step) {
             step.replies.push(OutgoingReply { to, outcome: Ok(Reply::Done(true)), required_lsn: engine.last_lsn });
         }
     }
+}
+
+fn copy_offsets(engine: &mut Engine, committed: SampledOffsets, step: &mut Step) {
+    let [journaled, others] = engine.coordinator.hard.copy_offsets(&engine.env, committed);
+    let lsn = engine.last_lsn.next();
+    engine.coordinator.hard.replay_all(lsn, &journaled);
+    engine.coordinator.hard.replay_all(Lsn(0), &others);
+    let items = journaled.iter().map(|record| persist::item(lsn, record)).collect();
+    engine.finish(items, Lsn(0), Vec::new(), Reply::Done, step);
 }
 
 fn remote_query(engine: &mut Engine, to: ReplyTo, query: &GatewayQuery, step: &mut Step) {
@@ -95,6 +111,9 @@ fn remote_heartbeat(
 }
 
 pub(crate) fn update_topics(engine: &mut Engine, changes: TopicChanges) {
+    if changes.is_empty() {
+        return;
+    }
     for (name, current) in changes {
         let (topic_id, value) = if let Some((topic_id, partition_count)) = current {
             (topic_id, Some(TopicValue { name, partition_count, configs: BTreeMap::new() }))
@@ -105,4 +124,6 @@ pub(crate) fn update_topics(engine: &mut Engine, changes: TopicChanges) {
         engine.load(Lsn(0), &persist::Record::Metadata(metadata::Record::Topic { topic_id, value }));
     }
     engine.refresh_env();
+    let image = &engine.env.image;
+    engine.extension.remote_logs.retain(|partition, _| image.has_partition(*partition));
 }

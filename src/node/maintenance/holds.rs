@@ -16,7 +16,7 @@ use crate::{Call, Handle, Input};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-pub(super) async fn run(handle: &Handle) {
+pub(crate) async fn run(handle: &Handle) {
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let image = handle.image();

@@ -3,7 +3,7 @@
 
 pub(super) mod compaction;
 pub(super) mod dead_letters;
-mod holds;
+pub(super) mod holds;
 pub(super) mod offsets_topic;
 pub(super) mod retention;
 

@@ -20,8 +20,9 @@ use streamkeeper_storage::journal::Entry;
 use tokio_util::sync::CancellationToken;
 
 use super::harness::Harness;
+use crate::history::History;
 use crate::metrics::Metrics;
-use crate::remote::{RemoteJournal, RemoteRuntime, TopicChanges};
+use crate::remote::{RemoteJournal, RemoteLogs, RemoteRuntime, TopicChanges};
 use crate::testing::{SubmitAny, context, submit};
 use crate::{Durability, Handle, Input, Pending, Reply};
 
@@ -60,7 +61,8 @@ async fn member_whose_heartbeat_is_queued_survives_a_stall() {
     let clock = Clock::manual(TimestampMs(1_000_000));
     let runtime = RemoteRuntime::load(&BTreeMap::new(), &Config::default(), clock.clone(), 1).unwrap();
     let metrics = Arc::new(Metrics::new().unwrap());
-    let (handle, running) = runtime.start(TopicChanges::default(), NoJournal, metrics, CancellationToken::new());
+    let views = (Arc::new(RemoteLogs::new().0), Arc::new(History::start_in_memory(clock.clone(), "here").0));
+    let (handle, running) = runtime.start(TopicChanges::default(), NoJournal, views, metrics, CancellationToken::new());
     let member = async {
         let (_, epoch) = result_of(queue_heartbeat(&handle, 0).await).await;
         let queued = queue_heartbeat(&handle, epoch).await;

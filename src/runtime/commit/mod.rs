@@ -53,7 +53,7 @@ pub struct CommitBatch<X: Extension> {
     pub updates: Vec<Update<X>>,
     pub deleted_topics: Vec<TopicId>,
     /// The events to add to the history once the entries are durable.
-    pub(super) events: Vec<history::Event>,
+    pub events: Vec<history::Event>,
     /// The new metadata image, if it changed.
     pub image: Option<Arc<MetadataImage>>,
     /// A checkpoint to start, covering everything up to the end of this batch.

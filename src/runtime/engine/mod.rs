@@ -333,7 +333,7 @@ impl<X: Extension> Engine<X> {
         &mut self,
         to: ReplyTo,
         step: &mut Step<X>,
-        query: impl FnOnce(&Coordinator, &coordinator::Soft, &Env, &X) -> T,
+        query: impl FnOnce(&Coordinator, &mut coordinator::Soft, &Env, &X) -> T,
     ) -> Option<T> {
         catch_panic(&mut self.coordinator, &mut self.env, Scope::default(), Some(to), step, |machine, soft, env| {
             query(machine, soft, env, &self.extension)

@@ -1,6 +1,7 @@
 //! The coordinator's interface to the gateway, whose groups keep their offsets in another cluster.
 
 use std::collections::BTreeSet;
+use std::ops::Bound;
 
 use streamkeeper_base::types::{ErrorCode, GroupId, Lsn, TopicName, TransactionalId};
 use streamkeeper_protocol::StrBytes;
@@ -8,6 +9,8 @@ use streamkeeper_protocol::messages::StreamsGroupHeartbeatRequest;
 use streamkeeper_protocol::messages::streams_group_heartbeat_request::Topology;
 
 use super::members::offset_rules::Committer;
+pub use super::offsets::remote::{ForwardedOffsets, NamedOffset, SampledOffsets};
+use super::streams::records::Subtopology;
 use super::streams::{required_topics, timers};
 use super::{Coordinator, Record, Soft, members};
 use crate::{ConnectionId, Decision, Env};
@@ -23,8 +26,12 @@ pub enum GatewayQuery {
     TopicsToInspect(Box<StreamsGroupHeartbeatRequest>),
     /// Validates an offset commit.
     ValidateCommit(CommitAttempt),
-    /// Validates an offset fetch.
-    ValidateFetch { group: StrBytes, member: Option<StrBytes>, epoch: i32 },
+    /// Validates an operator's commit in a running group.
+    ValidateReset(ForwardedOffsets),
+    /// Returns the offsets of a validated commit that would undo a reset.
+    LateOffsets(ForwardedOffsets),
+    /// Returns the last LSN, and the topics that one streams group or each of them reads.
+    Inputs(Option<GroupId>),
     /// Validates that no connected member runs in the process that Kafka Streams has named this transactional id after.
     ValidateAbort(TransactionalId),
 }
@@ -58,6 +65,8 @@ pub enum GatewayReply {
     Inventory(GroupInventory),
     TopicsToInspect(Lsn, BTreeSet<TopicName>),
     Validation(Result<(), ErrorCode>),
+    LateOffsets(BTreeSet<NamedOffset>),
+    Inputs(Lsn, Vec<(GroupId, BTreeSet<TopicName>)>),
 }
 
 /// Whether a group id belongs to a streams group in this coordinator.
@@ -83,7 +92,7 @@ impl Coordinator {
     /// Returns the reply and the LSN that must be durable before the reply is sent. Only validation results reach
     /// clients and need to wait. The other replies only route requests and have LSN 0, so that requests for groups in
     /// the other cluster do not wait for the journal.
-    pub fn query(&self, soft: &Soft, env: &Env, query: &GatewayQuery) -> (GatewayReply, Lsn) {
+    pub fn query(&self, soft: &mut Soft, env: &Env, query: &GatewayQuery) -> (GatewayReply, Lsn) {
         match query {
             GatewayQuery::Statuses(ids) => {
                 let statuses = ids.iter().map(|id| self.group_status(id)).collect();
@@ -98,9 +107,9 @@ impl Coordinator {
                 let result = self.validate_remote_commit(commit);
                 (GatewayReply::Validation(result), self.lsn_of(&commit.group))
             }
-            GatewayQuery::ValidateFetch { group, member, epoch } => {
-                let result = self.validate_remote_fetch(group, member.as_deref(), *epoch);
-                (GatewayReply::Validation(result), self.lsn_of(group))
+            GatewayQuery::ValidateReset(reset) => {
+                let result = self.validate_remote_reset(soft, env, reset);
+                (GatewayReply::Validation(result), env.image.lsn.max(self.lsn_of(&reset.group)))
             }
             GatewayQuery::ValidateAbort(id) => {
                 let mut groups = self.groups.iter().filter_map(|(id, group)| Some((id, group.kind.as_streams()?)));
@@ -110,6 +119,10 @@ impl Coordinator {
                 });
                 (GatewayReply::Validation(if has_restarted { Err(ErrorCode::NonEmptyGroup) } else { Ok(()) }), Lsn(0))
             }
+            GatewayQuery::LateOffsets(commit) => {
+                (GatewayReply::LateOffsets(self.late_offsets(soft, env, commit)), Lsn(0))
+            }
+            GatewayQuery::Inputs(group) => (GatewayReply::Inputs(self.last_lsn, self.inputs(group.as_ref())), Lsn(0)),
         }
     }
 
@@ -153,9 +166,13 @@ impl Coordinator {
         group.validate_offset_commit(&committer, partitions).map_err(|error| error.code)
     }
 
-    fn validate_remote_fetch(&self, group_id: &str, member_id: Option<&str>, epoch: i32) -> Result<(), ErrorCode> {
-        let group = self.streams_group(group_id).ok_or(ErrorCode::UnknownMemberId)?;
-        group.validate_offset_fetch(member_id, epoch).map_err(|error| error.code)
+    fn inputs(&self, only: Option<&GroupId>) -> Vec<(GroupId, BTreeSet<TopicName>)> {
+        let bound = only.map_or(Bound::Unbounded, Bound::Included);
+        let inputs = self.groups.range::<GroupId, _>((bound, bound)).filter_map(|(id, group)| {
+            let subtopologies = &group.kind.as_streams()?.topology.as_ref()?.subtopologies;
+            Some((id.clone(), subtopologies.iter().flat_map(Subtopology::inputs).cloned().collect()))
+        });
+        inputs.collect()
     }
 
     /// Restarts the timeouts of a streams group's members in full, as a load does.

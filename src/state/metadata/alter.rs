@@ -158,7 +158,12 @@ impl ClusterMetadata {
         let invalid = MetadataError::invalid_config;
         if let Some(text) = altered.remove(HOLDS_CONFIG) {
             let holds = text.parse::<Holds>().and_then(|holds| holds.stamped(&self.image, env.wall(), author));
-            let text = holds.map_err(invalid)?.to_string();
+            let holds = holds.map_err(invalid)?;
+            if !env.has_offsets && holds.skips().next().is_some() {
+                let message = "A gateway cannot skip a record. Use `groups reset-offsets` to move past it.";
+                return Err(MetadataError::new(ErrorCode::PolicyViolation, message));
+            }
+            let text = holds.to_string();
             if text.len() > STRING_BYTES_MAX {
                 let message = format!("The holds of a group may take at most {STRING_BYTES_MAX} bytes.");
                 return Err(MetadataError::new(ErrorCode::PolicyViolation, message));

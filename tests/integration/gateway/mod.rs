@@ -1,5 +1,6 @@
 //! Tests of a gateway process. The upstream cluster is a Streamkeeper broker with streams groups disabled.
 
+mod operations;
 mod proxy;
 #[cfg(target_os = "linux")]
 mod watchdog;

@@ -104,7 +104,7 @@ pub async fn group_is_created_survives_failover_and_is_deleted(upstream: &str) {
     })
     .await;
     check_group_with_member(&mut tool, &mut cluster, epoch).await;
-    check_http_reports_no_unknown_lag(&first, &second);
+    check_http_reports_lag(&first, &second);
     let mut describe = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
     describe.args(["groups", "streams", "--describe", "--members", "--group", GROUP]);
     describe.args(["--bootstrap-server", first.bootstrap()]);
@@ -203,15 +203,14 @@ async fn check_group_with_member(tool: &mut GroupClient, cluster: &mut GroupClie
     assert_eq!(call!(tool.0, StreamsGroupHeartbeat 1, huge).error_code, ErrorCode::InvalidRequest.code());
 }
 
-fn check_http_reports_no_unknown_lag(active: &Process, standby: &Process) {
+fn check_http_reports_lag(active: &Process, standby: &Process) {
     let get = |gateway: &Process, path| http::get(gateway.http(), path).expect("an HTTP response");
     assert!((metric(active, "streamkeeper_gateway_seats") - 1.0).abs() < f64::EPSILON);
-    assert!(!get(active, "/api/groups").1.contains(r#""lag":0"#));
-    assert!(!get(active, "/metrics").1.contains("group_lag_max"));
+    assert!(get(active, "/metrics").1.contains("group_lag_max"));
     let (_, view) = http::json(active.http(), "GET", &format!("/api/group?id={GROUP}"), "");
     assert!(view["streams"]["partition_counts"][format!("{GROUP}-changelog")].is_number(), "{view}");
     let rows = view["partitions"]["rows"].as_array().expect("a list");
-    assert!(!rows.is_empty() && rows.iter().all(|row| row["end"].is_null()), "{view}");
+    assert!(!rows.is_empty() && rows.iter().all(|row| row["end"].is_number()), "{view}");
     for path in ["/groups/any/wait?for=empty", "/groups/any/explain"] {
         assert!(get(standby, path).1.contains("on standby; use the HTTP address of the active gateway"));
     }

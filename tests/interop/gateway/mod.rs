@@ -75,6 +75,12 @@ fn in_front_of_kafka_3_9() {
 }
 
 #[test]
+fn in_front_of_kafka_4_4() {
+    run_against_kafka("4.4.0");
+}
+
+#[test]
+#[ignore = "takes a minute; `.ci/run release` runs it"]
 fn in_front_of_kafka_4_1() {
     run_against_kafka("4.1.1");
 }

@@ -65,8 +65,8 @@ export function Groups({ parameters: { q, type, skip, sort = 'state' }, features
     <div class="tiles">
       ${tile('Groups', number(total), count(data.members, 'member'))}
       ${tile('Need attention', number(troubled), troubled ? 'see the State column for the reason' : 'all groups are stable or empty', troubled ? 'warn' : '')}
-      ${tile('Total lag', number(data.lag), data.lag == null && 'not available on a gateway')}
-      ${tile('Partition with highest lag', worst ? topicLink(worst.topic, `${worst.topic}-${worst.partition}`) : '–', worst ? html`lag ${number(worst.lag)} in group ${groupLink(worst.group)}` : data.lag != null && 'no lag', 'text')}
+      ${tile('Total lag', number(data.lag))}
+      ${tile('Partition with highest lag', worst ? topicLink(worst.topic, `${worst.topic}-${worst.partition}`) : '–', worst ? html`lag ${number(worst.lag)} in group ${groupLink(worst.group)}` : 'no lag', 'text')}
     </div>
     <section class="card">
       <header>

@@ -77,6 +77,10 @@ fn steps(commands: &Commands<'_>, suspects: &[(&str, &Stall)]) -> Vec<Step> {
         [(topic, stall)] => format!("{topic}:{}", stall.partition.partition),
         _ => "TOPIC:PARTITION".to_owned(),
     };
-    steps.push(Step::new("Fix the application, or skip that record.", commands.skip(&partition)));
+    steps.push(if commands.is_gateway {
+        Step::new("Fix the application, or move the group past that record with `groups reset-offsets`.", None)
+    } else {
+        Step::new("Fix the application, or skip that record.", commands.skip(&partition))
+    });
     steps
 }

@@ -11,6 +11,7 @@ pub(super) mod fence;
 pub(crate) mod fetch;
 mod group_rules;
 mod pending;
+pub(super) mod remote;
 mod state;
 mod step;
 pub(crate) mod topic_deletion;
