@@ -16,9 +16,10 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from pathlib import Path
+from typing import Any
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, TopicPartition
-from confluent_kafka.admin import (
+from confluent_kafka.admin import (  # type: ignore[attr-defined]  # The package has no __all__.
     AclBinding,
     AclOperation,
     AclPermissionType,
@@ -144,10 +145,11 @@ class Run:
         json.loads(gateway.stdout.readline())
         return gateway
 
-    def measure(self, event: str, groups: Sequence[str], kill: Callable[[], object]) -> None:
+    def measure(self, event: str, groups: Sequence[str], victims: Sequence[Worker | subprocess.Popen[Any]]) -> None:
         time.sleep(SETTLE_S)
         restores, began = self.restore_count(), time.time()
-        kill()
+        for victim in victims:
+            victim.kill()
         wait_until(lambda: all(times[-1] > began + SETTLE_S for it in groups for times in self.output_times(it)))
         for group in groups:
             pairs = (pair for times in self.output_times(group) for pair in itertools.pairwise(times))
@@ -197,9 +199,9 @@ def main() -> int:
         workers = [run.start_instance(member, bootstrap, run.security()) for member, bootstrap in members]
         for member, _ in members:
             run.progress.wait(member, time.time(), PARTITIONS // 2)
-        run.measure("killed instance", groups, lambda: [worker.kill() for worker in workers[: len(groups)]])
-        run.measure("killed gateway", groups, gateways[0].kill)
-        run.measure("killed broker", groups, brokers[0].kill)
+        run.measure("killed instance", groups, workers[: len(groups)])
+        run.measure("killed gateway", groups, gateways[:1])
+        run.measure("killed broker", groups, brokers[:1])
 
         traffic.stop_input()
         count = traffic.inputs_per_partition
