@@ -67,7 +67,7 @@ enum Command {
     Demo(demo::DemoArguments),
     /// Copy a schema registry with its ids, configs and modes. Repeat the command to catch up.
     CopySchemas(copy_schemas::CopySchemasArguments),
-    /// Run a proxy that adds streams groups to a Kafka cluster that does not support them.
+    /// Run a proxy that coordinates Kafka Streams applications for a Kafka cluster.
     Gateway(gateway::GatewayArguments),
     /// Explain a group's state, what it is waiting for, why it lags, and its assignment.
     Explain(explain::ExplainArguments),

@@ -27,7 +27,7 @@ const SERVERS: &[CommandSpec] = &[
     ]),
     page("demo", "Watch a streams group pass through its states")
         .examples(&[("Run it on the broker of this host", ""), ("Do not wait for Prometheus", "--pause 2s")]),
-    page("gateway", "Add streams groups to a Kafka cluster that lacks them")
+    page("gateway", "Coordinate the streams groups of a Kafka cluster")
         .examples(&[("Serve applications on 127.0.0.1:19092", "--name main --upstream localhost:9092")]),
 ];
 
