@@ -90,7 +90,6 @@ pub(super) struct GroupState<'a> {
     /// Whether any assignor would move tasks: a member has joined or lacks its share, or a task has no active replica.
     pub(super) must_rebalance: bool,
     replicas: ByTask<Replica>,
-    newest_offsets: IndexVec<TaskIdx, i64>,
 }
 
 impl<'a> GroupState<'a> {
@@ -113,7 +112,7 @@ impl<'a> GroupState<'a> {
         }
         let may_have_dead_members =
             index.processes.map(|members| members.iter().any(|member| index.members[*member].spec.may_be_dead()));
-        let (replicas, newest_offsets) = collector.finish();
+        let replicas = collector.finish();
         let is_failover = index.tasks(true).any(|task| {
             let has_role = |role: Role| replicas.of(task).iter().any(|replica| replica.role == Some(role));
             has_role(Role::Standby) && !has_role(Role::Active)
@@ -123,17 +122,7 @@ impl<'a> GroupState<'a> {
         let must_rebalance = has_join
             || index.has_underloaded_silent_member()
             || index.tasks(true).chain(index.tasks(false)).any(is_unowned);
-        Self {
-            index,
-            settings,
-            tolerates_lag,
-            may_have_dead_members,
-            is_failover,
-            has_join,
-            must_rebalance,
-            replicas,
-            newest_offsets,
-        }
+        Self { index, settings, tolerates_lag, may_have_dead_members, is_failover, has_join, must_rebalance, replicas }
     }
 
     /// Returns the task's replicas, most valuable first.
@@ -172,13 +161,6 @@ impl<'a> GroupState<'a> {
 
     pub(super) fn worth(&self, task: TaskIdx, process: ProcessIdx) -> u8 {
         self.replica(task, process).map_or(0, |replica| replica.worth)
-    }
-
-    /// Returns how many records the process must restore before it can run the task, if it is known to lag.
-    pub(super) fn backlog(&self, task: TaskIdx, process: ProcessIdx) -> Option<i64> {
-        let offset =
-            self.replica(task, process).map_or(Some(0), |it| (it.progress == Progress::Behind).then_some(it.offset));
-        offset.map(|offset| self.newest_offsets[task].saturating_sub(offset).max(0))
     }
 
     /// Returns the replica that can process the task's records soonest. The active replica wins unless another is ahead
@@ -302,7 +284,7 @@ impl Collector<'_> {
         &mut self.replicas.get_mut(self.positions[task]).expect("the replica exists or has just been added").1
     }
 
-    fn finish(mut self) -> (ByTask<Replica>, IndexVec<TaskIdx, i64>) {
+    fn finish(mut self) -> ByTask<Replica> {
         self.replicas.retain(|(_, replica)| replica.member.is_some() || replica.offset > 0);
         let mut has_active = self.index.per_task(|| false);
         for (task, replica) in &self.replicas {
@@ -321,6 +303,6 @@ impl Collector<'_> {
         }
         let mut replicas = ByTask::new(&self.replicas, self.index);
         replicas.sort_each_by_key(|replica| Reverse(replica.worth));
-        (replicas, self.newest_offsets)
+        replicas
     }
 }

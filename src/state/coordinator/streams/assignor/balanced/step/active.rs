@@ -22,7 +22,6 @@ type Arrivals<'a> = IndexVec<ProcessIdx, Vec<(ProcessIdx, &'a mut Choice)>>;
 pub(super) fn choose(state: &GroupState<'_>, goal: &Goal, shortcuts: &Shortcuts) -> Vec<Choice> {
     let choose = |task| Choice { task, process: nearest(state, goal, shortcuts, task), is_deferred: false };
     let mut choices: Vec<Choice> = state.index.tasks(true).map(choose).collect();
-    share_restores(state, goal, &mut choices);
     let awaits_restore = |choice: &Choice| {
         let wanted = goal.active(choice.task);
         choice.process != wanted && shortcuts.can_warm_up[wanted]
@@ -66,28 +65,6 @@ fn by_progress(state: &GroupState<'_>, task: TaskIdx, wanted: ProcessIdx) -> Pro
     let is_next_away = state.replica(task, next).is_some_and(|replica| state.is_away(replica));
     let staying = state.active_replica(task).filter(|active| is_next_away && !state.is_away(active));
     staying.map_or(next, |active| active.process)
-}
-
-/// Sends a task that must be restored to its place in the goal, if other restores would use up its head start.
-///
-/// In a fast roll, one process has a head start on nearly every task, and the others would have nothing to restore.
-fn share_restores(state: &GroupState<'_>, goal: &Goal, choices: &mut [Choice]) {
-    let lagging = choices.iter_mut().filter_map(|choice| Some((state.backlog(choice.task, choice.process)?, choice)));
-    let mut lagging: Vec<_> = lagging.collect();
-    lagging.sort_by_key(|(backlog, choice)| (choice.process != goal.active(choice.task), *backlog));
-    let mut queues = state.index.processes.map(|_| 0_i64);
-    for (backlog, choice) in lagging {
-        let wanted = goal.active(choice.task);
-        let mut end = queues[choice.process].saturating_add(backlog);
-        if let Some(end_in_goal) =
-            state.backlog(choice.task, wanted).map(|backlog| queues[wanted].saturating_add(backlog))
-            && end - end_in_goal > state.settings.acceptable_recovery_lag
-            && !state.may_have_dead_members[wanted]
-        {
-            (choice.process, end) = (wanted, end_in_goal);
-        }
-        queues[choice.process] = end;
-    }
 }
 
 /// Returns a replica that is known to have caught up, if the active one may have no state. That matters after a restart

@@ -383,16 +383,3 @@ fn member_that_cannot_warm_up_gets_the_share_that_it_missed_while_away() {
         assert_eq!(loads(&uneven), [2, 2], "{process}");
     }
 }
-
-#[test]
-fn unfinished_tasks_do_not_queue_on_the_one_process_with_a_head_start() {
-    check(
-        "subtopology 0 of 4 stateful
-         member A on p1 warmup 0_0 0_1 0_2 0_3 offset 0_0=40/100 0_1=30/100 0_2=15/100 0_3=15/100
-         member B on p2",
-        expect![[r#"
-            A active 0_0 0_1
-            B active 0_2 0_3
-        "#]],
-    );
-}
