@@ -2,6 +2,8 @@
 //! test runs the page's own commands, and changes only the addresses. The same
 //! application also moves from Apache Kafka with `streamkeeper import`.
 
+#![allow(clippy::indexing_slicing, reason = "a panic is a failed test")]
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
